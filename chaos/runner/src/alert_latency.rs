@@ -26,13 +26,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The time at which each patient's alert was received.
 #[derive(Default)]
 struct ReceivedAlerts {
-    told: Mutex<BTreeMap<String, Instant>>,
+    receipts: Mutex<BTreeMap<String, Instant>>,
     is_over: AtomicBool,
 }
 
 impl ReceivedAlerts {
     fn lock_receipts(&self) -> MutexGuard<'_, BTreeMap<String, Instant>> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+        self.receipts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -86,9 +86,9 @@ impl AlertLatencyProbe {
         }
         self.screen.is_over.store(true, Ordering::Release);
         self.watcher.join().map_err(panicked)?;
-        let (told, mut alerts) = (self.screen.lock_receipts(), Alerts::default());
+        let (receipts, mut alerts) = (self.screen.lock_receipts(), Alerts::default());
         for (patient, due) in sent {
-            match told.get(&patient) {
+            match receipts.get(&patient) {
                 Some(at) => alerts.delays_ms.push(u64::try_from((*at - due).as_millis())?),
                 None => alerts.missed += 1,
             }

@@ -187,8 +187,8 @@ impl Certificates {
         let mut command = Command::new(binary);
         command.args(["cert", "dev", "--nodes", &nodes.to_string(), "--out"]).arg(&out);
         let output = command.output()?;
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(output.status.success(), "could not generate certificates: {said}");
+        let stderr_text = String::from_utf8_lossy(&output.stderr).into_owned();
+        ensure!(output.status.success(), "could not generate certificates: {stderr_text}");
         Ok(Self(out))
     }
 

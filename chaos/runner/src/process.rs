@@ -99,8 +99,8 @@ pub(crate) fn tool(name: &str, arguments: &[&str]) -> Result<()> {
 pub(crate) fn tool_output(name: &str, arguments: &[&str]) -> Result<String> {
     let output = Command::new(name).args(arguments).stdin(Stdio::null()).output();
     let output = output.with_context(|| format!("could not run {name}"))?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{name} {}: {}", arguments.join(" "), said.trim());
+    let output_text = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{name} {}: {}", arguments.join(" "), output_text.trim());
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -177,8 +177,8 @@ impl NodeProcess {
             if let Some(child) = &mut self.child
                 && let Some(status) = child.try_wait()?
             {
-                let said = self.last_line();
-                bail!("the node exited during startup: {status}: {said}");
+                let output_text = self.last_line();
+                bail!("the node exited during startup: {status}: {output_text}");
             }
             pause(Duration::from_millis(5));
         }
@@ -188,8 +188,8 @@ impl NodeProcess {
     /// Returns the last line of the node's log.
     fn last_line(&self) -> String {
         let text = std::fs::read_to_string(&self.log);
-        let said = text.ok().and_then(|text| text.lines().last().map(str::to_owned));
-        said.unwrap_or_else(|| "the log is empty".to_owned())
+        let output_text = text.ok().and_then(|text| text.lines().last().map(str::to_owned));
+        output_text.unwrap_or_else(|| "the log is empty".to_owned())
     }
 
     /// Kills the node with SIGKILL, if it is running.

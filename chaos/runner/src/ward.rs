@@ -143,17 +143,17 @@ fn request_json(node: SocketAddr, method: &str, path: &str, body: Option<&Value>
     let body = body.map(Value::to_string);
     let answer = http::request(node, method, path, &FHIR, body.as_deref());
     let answer = answer.with_context(|| format!("{method} {path}"))?;
-    let said = String::from_utf8_lossy(&answer.body);
-    ensure!(answer.status < 300, "{method} {path}: {} {said}", answer.status);
+    let body_text = String::from_utf8_lossy(&answer.body);
+    ensure!(answer.status < 300, "{method} {path}: {} {body_text}", answer.status);
     answer.json()
 }
 
 /// Checks that a node of any release returns the data of one simulated patient visit completely and
 /// correctly.
 pub(crate) fn check_read(node: SocketAddr, number: u64) -> Result<()> {
-    let shown =
+    let response_text =
         request_json(node, "GET", &format!("/api/v1/patients/CHAOS.W{number}"), None)?.to_string();
-    ensure!(shown.contains(&format!("R{number}")), "patient {number} has no bed");
+    ensure!(response_text.contains(&format!("R{number}")), "patient {number} has no bed");
     let path = format!("/fhir/Observation?patient=CHAOS.W{number}&code=1988-5");
     let bounded = &request_json(node, "GET", &path, None)?["entry"][0]["resource"];
     let is_text = bounded["valueString"].as_str().is_some_and(|text| text.starts_with('<'));

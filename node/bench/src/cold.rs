@@ -41,13 +41,13 @@ pub(crate) async fn prepare(
         arguments.push("--hold".to_owned());
     }
     let mut process = Process::start(&world.bench, &arguments, &world.environment.clock)?;
-    let said = process.line().await?;
-    let said =
-        serde_json::from_str(&said).map_err(|error| BenchError::outside("prepare", error))?;
+    let child_output = process.line().await?;
+    let child_output = serde_json::from_str(&child_output)
+        .map_err(|error| BenchError::outside("prepare", error))?;
     if !hold {
         process.ended().await?;
     }
-    Ok((process, said))
+    Ok((process, child_output))
 }
 
 /// Returns the time from process start to the first successful patient read, in microseconds.
@@ -67,7 +67,7 @@ fn seconds(micros: u64) -> Value {
 pub async fn recovery(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let folder = Folder::named_or_temporary(plan.data.as_ref())?;
     let what = (folder.data(), plan.patients, plan.events);
-    let (mut writer, said) = prepare(world, &what.0, what.1, what.2, true).await?;
+    let (mut writer, child_output) = prepare(world, &what.0, what.1, what.2, true).await?;
     writer.kill();
     let none = BTreeMap::new();
     let node = ServedNode::start(&world.medulla, &what.0, &world.environment.clock, &none).await?;
@@ -76,7 +76,7 @@ pub async fn recovery(world: &World, plan: &Plan) -> Result<Report, BenchError> 
     report.set("nodes", 1);
     report.set("patients", plan.patients);
     for name in ["events", "log_bytes"] {
-        report.set(name, said.get(name).cloned().unwrap_or_default());
+        report.set(name, child_output.get(name).cloned().unwrap_or_default());
     }
     report.set("operations", 1);
     report.set("ready_seconds", seconds(node.ready_micros));

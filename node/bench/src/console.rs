@@ -194,12 +194,12 @@ impl Site {
         let began = self.clock.monotonic_micros();
         let mut spent = 0;
         for page in PAGES.iter().cycle() {
-            let asked = self.clock.monotonic_micros();
+            let requested_at = self.clock.monotonic_micros();
             let answer = connection.exchange(&http::get(page)).await.map_err(outside)?;
             let answered = self.clock.monotonic_micros();
             spent = answered.saturating_sub(began);
             if answer.status == 200 {
-                observed.success(1, answered.saturating_sub(asked));
+                observed.success(1, answered.saturating_sub(requested_at));
                 bytes = bytes.max(answer.body.len() + shared);
             } else {
                 observed.failure(&answer.code());
@@ -221,10 +221,10 @@ impl Site {
             let hundredths = 3_901 + change;
             connection = Some(self.record(connection, patient, hundredths).await?);
             let sent = self.clock.monotonic_micros();
-            let shown = format!("{}.{:02}", hundredths / 100, hundredths % 100);
-            let shown = shown.trim_end_matches('0').to_owned();
+            let formatted = format!("{}.{:02}", hundredths / 100, hundredths % 100);
+            let formatted = formatted.trim_end_matches('0').to_owned();
             let patience = Duration::from_secs(CHANGE_SECONDS_MAX);
-            match tokio::time::timeout(patience, until(&mut chart, &shown)).await {
+            match tokio::time::timeout(patience, until(&mut chart, &formatted)).await {
                 Ok(true) => {
                     observed.success(1, self.clock.monotonic_micros().saturating_sub(sent));
                 }

@@ -120,7 +120,7 @@ impl GoalResult {
 /// Compares goals with the results of runs, which are keyed by name.
 #[must_use]
 pub fn evaluate_goals(goals: &[Goal], runs: &BTreeMap<String, Value>) -> Vec<GoalResult> {
-    let judged = |goal: &Goal| {
+    let goal_result = |goal: &Goal| {
         let run = runs.get(goal.run);
         let figure =
             run.and_then(|run| goal.figure.split('.').try_fold(run, |at, key| at.get(key)));
@@ -131,7 +131,7 @@ pub fn evaluate_goals(goals: &[Goal], runs: &BTreeMap<String, Value>) -> Vec<Goa
         });
         GoalResult { goal: *goal, measured, ratio }
     };
-    goals.iter().map(judged).collect()
+    goals.iter().map(goal_result).collect()
 }
 
 /// The workload sizes for `all`.
@@ -175,7 +175,7 @@ impl Sizes {
 /// The results of `all`.
 pub struct All {
     /// Each goal with its measured value.
-    pub judged: Vec<GoalResult>,
+    pub results: Vec<GoalResult>,
     /// The JSON result of each run, by name. A failed run has an `error` field.
     pub runs: BTreeMap<String, Value>,
 }
@@ -184,24 +184,24 @@ impl All {
     /// Converts the results to one JSON object.
     #[must_use]
     pub fn into_value(self) -> Value {
-        let goals = self.judged.iter().map(|judged| {
+        let goals = self.results.iter().map(|goal_result| {
             json!({
-                "run": judged.goal.run,
-                "figure": judged.goal.figure,
-                "goal": judged.goal.wanted,
-                "better": judged.goal.better.word(),
-                "measured": judged.measured,
-                "ratio": judged.ratio.map(rounded),
-                "met": judged.is_met(),
+                "run": goal_result.goal.run,
+                "figure": goal_result.goal.figure,
+                "goal": goal_result.goal.wanted,
+                "better": goal_result.goal.better.word(),
+                "measured": goal_result.measured,
+                "ratio": goal_result.ratio.map(rounded),
+                "met": goal_result.is_met(),
             })
         });
         let goals: Vec<Value> = goals.collect();
-        let met = self.judged.iter().filter(|judged| judged.is_met()).count();
+        let met = self.results.iter().filter(|goal_result| goal_result.is_met()).count();
         json!({
             "workload": "all",
             "goals": goals,
             "goals_met": met,
-            "goals_missed": self.judged.len() - met,
+            "goals_missed": self.results.len() - met,
             "runs": self.runs,
         })
     }
@@ -248,7 +248,7 @@ pub async fn all(world: &World, plan: &Plan, sizes: Sizes, progress: impl Fn(&st
     runs.insert("memory".to_owned(), value(Box::pin(cold::memory(world, &known)).await));
     progress("query");
     runs.insert("query".to_owned(), value(Box::pin(queries::run(world, &known)).await));
-    All { judged: evaluate_goals(&GOALS, &runs), runs }
+    All { results: evaluate_goals(&GOALS, &runs), runs }
 }
 
 fn steady_runs(plan: &Plan, sizes: Sizes) -> Vec<(&'static str, Steady, Plan)> {
@@ -303,8 +303,8 @@ mod tests {
             (most("other", "cpu", 2.0), None, false),
         ];
         for (goal, ratio, is_met) in cases {
-            let judged = evaluate_goals(&[goal], &runs).remove(0);
-            assert_eq!((judged.ratio, judged.is_met()), (ratio, is_met), "{goal:?}");
+            let goal_result = evaluate_goals(&[goal], &runs).remove(0);
+            assert_eq!((goal_result.ratio, goal_result.is_met()), (ratio, is_met), "{goal:?}");
         }
     }
 

@@ -76,11 +76,11 @@ fn count(program: &Path, rounds: u64, folder: &Path) -> Result<u64, BenchError> 
     command.arg("--collect-atstart=yes");
     let output = command.arg(program).args(["counted", "--events", &rounds.to_string()]).output();
     let output = output.map_err(|error| BenchError::outside("valgrind", error))?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr_text = String::from_utf8_lossy(&output.stderr);
     let collected =
-        said.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
+        stderr_text.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
     let collected = collected.filter(|_| output.status.success());
-    collected.ok_or_else(|| BenchError::outside("valgrind", said.trim()))
+    collected.ok_or_else(|| BenchError::outside("valgrind", stderr_text.trim()))
 }
 
 /// A clock that advances only between rounds, however slowly the program runs.

@@ -89,11 +89,11 @@ async fn measure_queries(
         let text = query_sql(condition);
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            let (told, used) = own.run_query(&text, folder).await?;
+            let (result_row, used) = own.run_query(&text, folder).await?;
             ours.push(used);
             if let Some(duckdb) = &duckdb {
                 let (other, used) = duckdb.run_query(&text, folder).await?;
-                check_same(&told, &other)?;
+                check_same(&result_row, &other)?;
                 theirs.push(used);
             }
         }
@@ -102,11 +102,12 @@ async fn measure_queries(
             (Some(ours), Some(theirs)) => ratio(ours.cpu_micros, theirs.cpu_micros),
             _ => Value::Null,
         };
-        let shown = |used: Option<ResourceUse>| used.map_or(Value::Null, ResourceUse::into_value);
+        let usage_json =
+            |used: Option<ResourceUse>| used.map_or(Value::Null, ResourceUse::into_value);
         let figure = json!({
             "cpu_over_duckdb": over,
-            "warehouse": shown(ours),
-            "duckdb": shown(theirs),
+            "warehouse": usage_json(ours),
+            "duckdb": usage_json(theirs),
         });
         figures.insert(name.to_owned(), figure);
     }

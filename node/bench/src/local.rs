@@ -178,18 +178,25 @@ mod tests {
     #[test]
     fn shares_cover_all_patients_in_rotation() {
         for (callers, patients) in [(1, 1), (3, 10), (10, 10), (4, 1_000), (8, 3)] {
-            let mut asked: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
+            let mut by_patient: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
             for index in 0..callers {
                 let mut share = Share::new(index, callers, patients);
                 for _ in 0..2 * share.count {
                     let (patient, turn) = share.next_turn();
-                    asked.entry(patient).or_default().push(turn);
+                    by_patient.entry(patient).or_default().push(turn);
                 }
             }
-            assert_eq!(u64::try_from(asked.len()).unwrap(), patients, "{callers} of {patients}");
-            assert!(asked.keys().all(|patient| *patient < patients));
+            assert_eq!(
+                u64::try_from(by_patient.len()).unwrap(),
+                patients,
+                "{callers} of {patients}"
+            );
+            assert!(by_patient.keys().all(|patient| *patient < patients));
             if callers <= patients {
-                assert!(asked.values().all(|turns| *turns == [0, 1]), "{callers} of {patients}");
+                assert!(
+                    by_patient.values().all(|turns| *turns == [0, 1]),
+                    "{callers} of {patients}"
+                );
             }
         }
     }

@@ -79,15 +79,15 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     report.set("peak_p99_us", peak.observed.quantile(0.99));
     report.set("normal_p99_us", calm.observed.quantile(0.99));
     report.set("asked_per_second", rate);
-    let asked = surge.observed.calls() + surge.observed.failures();
-    report.set("offered_per_second", asked.saturating_mul(1_000_000) / surge.micros.max(1));
+    let requests = surge.observed.calls() + surge.observed.failures();
+    report.set("offered_per_second", requests.saturating_mul(1_000_000) / surge.micros.max(1));
     report.set_observed(&surge.observed, surge.micros);
     // The generator itself falls behind schedule, so report the latency of admitted requests from
     // their actual start instead of their scheduled time.
     report.set("admitted_p99_us", surge.observed.service_time_quantile(0.99));
     report.set("goodput_over_peak", ratio(surge.rate(), peak.rate()));
     let overloaded = surge.observed.errors.get(ErrorCode::Overloaded.as_str());
-    report.set("overloaded_share", ratio(overloaded.copied().unwrap_or(0), asked));
+    report.set("overloaded_share", ratio(overloaded.copied().unwrap_or(0), requests));
     report.set("recovery_seconds", recovered.unwrap_or_default());
     own.stop().await;
     Ok(report)
@@ -139,7 +139,7 @@ async fn offer(
     let from = begin + span.warm_up_micros;
     let until = from + span.micros;
     let mut observed = Observed::default();
-    let mut asked: JoinSet<CompletedCall> = JoinSet::new();
+    let mut requests: JoinSet<CompletedCall> = JoinSet::new();
     let mut note = |idle: &mut Vec<Observer>, answered: CompletedCall| {
         let CompletedCall { caller, times: (due, made, ended), result } = answered;
         idle.push(caller);
@@ -156,7 +156,7 @@ async fn offer(
         if now >= until {
             break;
         }
-        while let Some(joined) = asked.try_join_next() {
+        while let Some(joined) = requests.try_join_next() {
             if let Ok(answered) = joined {
                 note(idle, answered);
             }
@@ -169,13 +169,15 @@ async fn offer(
             number += 1;
             let is_let_in = own.gateway().runtime.check_admission(Urgency::Bulk).is_ok();
             match if is_let_in { idle.pop() } else { None } {
-                Some(caller) => drop(asked.spawn(timed_call(caller, Arc::clone(clock), due, now))),
+                Some(caller) => {
+                    drop(requests.spawn(timed_call(caller, Arc::clone(clock), due, now)))
+                }
                 None => refused += u64::from(now >= from),
             }
         }
         tokio::time::sleep(Duration::from_millis(TICK_MS)).await;
     }
-    while let Some(joined) = asked.join_next().await {
+    while let Some(joined) = requests.join_next().await {
         if let Ok(answered) = joined {
             note(idle, answered);
         }

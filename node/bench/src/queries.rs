@@ -42,7 +42,7 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     let mut report = Report::new("query");
     report.set("nodes", 1);
     report.set("patients", plan.patients);
-    let mut asked = 0_u64;
+    let mut query_count = 0_u64;
     let mut errors = 0_u64;
     for (name, text) in QUERIES {
         let mut times = Vec::new();
@@ -63,7 +63,7 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
             let micros = clock.monotonic_micros().saturating_sub(began);
             match answer {
                 Ok(answer) => {
-                    asked += 1;
+                    query_count += 1;
                     times.push(micros);
                     report.set("scanned", answer.scanned);
                     report.set(&format!("{name}_rows"), answer.rows.len());
@@ -82,7 +82,7 @@ pub async fn run(world: &World, plan: &Plan) -> Result<Report, BenchError> {
             report.set(&format!("{name}_{figure}"), seconds);
         }
     }
-    report.set("operations", asked);
+    report.set("operations", query_count);
     report.set("errors", errors);
     own.stop().await;
     Ok(report)

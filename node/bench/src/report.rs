@@ -111,7 +111,7 @@ impl Report {
 fn add_rows(rows: &mut Vec<(String, String)>, before: &str, fields: &Map<String, Value>) {
     for (name, value) in fields {
         let name = format!("{before}{name}");
-        let shown = match value {
+        let formatted = match value {
             Value::Object(within) if !within.is_empty() => {
                 add_rows(rows, &format!("{name}."), within);
                 continue;
@@ -122,7 +122,7 @@ fn add_rows(rows: &mut Vec<(String, String)>, before: &str, fields: &Map<String,
                 value.to_string()
             }
         };
-        rows.push((name, shown));
+        rows.push((name, formatted));
     }
 }
 

@@ -181,7 +181,8 @@ impl RecordingStore {
     pub fn new(
         store: Arc<dyn Store>,
         log: Arc<CommitLog>,
-        (node, incarnation): (NodeId, u64),
+        node: NodeId,
+        incarnation: u64,
         clock: WorldClock,
     ) -> Self {
         Self { store, log, who: (node, incarnation), clock }

@@ -214,7 +214,7 @@ pub struct BarredAccess {
     /// The time of the attempt.
     pub at: Micros,
     /// Whether the record was returned despite the restriction.
-    pub was_shown: bool,
+    pub was_disclosed: bool,
     /// Whether the response reported that the record does not exist.
     pub was_refused: bool,
 }
@@ -251,7 +251,7 @@ pub struct AlertSubscription {
     /// The time at which the subscriber stopped listening.
     pub until: Micros,
     /// The changes, in the order received.
-    pub told: Vec<DeliveredAlertChange>,
+    pub delivered: Vec<DeliveredAlertChange>,
 }
 
 /// An alert change delivered to a subscriber.
@@ -280,7 +280,7 @@ pub struct CensusResponse {
     /// The facility.
     pub facility: EntityId,
     /// The time of the query. The response is checked only if no ADT event occurred afterwards.
-    pub asked_at: Micros,
+    pub requested_at: Micros,
     /// Occupied beds per ward. Empty wards may be omitted.
     pub occupied: BTreeMap<String, u32>,
 }

@@ -167,7 +167,7 @@ impl TestCluster {
         let nodes = (1..=NODES).map(|node| {
             let clock = Arc::clone(&clock);
             let now = Arc::new(move || clock.load(Ordering::Relaxed));
-            RecordingStore::new(Arc::clone(&plain), Arc::clone(&log), (NodeId(node), 1), now)
+            RecordingStore::new(Arc::clone(&plain), Arc::clone(&log), NodeId(node), 1, now)
         });
         let nodes = nodes.collect();
         let world = Self {
@@ -376,8 +376,9 @@ impl TestCluster {
         evidence.ended_at = LENGTH + 20_000_000;
         evidence.ended_wall = wall(evidence.ended_at);
         evidence.bounds = Bounds::default();
-        let told = all_alert_changes(&evidence.durable);
-        evidence.followed = vec![AlertSubscription { from: 0, until: evidence.ended_at, told }];
+        let delivered = all_alert_changes(&evidence.durable);
+        evidence.followed =
+            vec![AlertSubscription { from: 0, until: evidence.ended_at, delivered }];
         let places = evidence.durable.records().map(|(shard, index, _)| (index, (shard.0, index)));
         evidence.fed = Some(AuditFeedEvidence { opened: vec![0], records: places.collect() });
         for at in (0..=LENGTH).step_by(1_000_000) {
@@ -386,8 +387,12 @@ impl TestCluster {
         for (facility, kept) in &self.facilities {
             let site = actors_facility::locations::Site(facility);
             let census = actors_facility::census::census(site, &kept.state, None);
-            let (facility, asked_at) = (facility.clone(), evidence.ended_at);
-            evidence.census.push(CensusResponse { facility, asked_at, occupied: census.occupied });
+            let (facility, requested_at) = (facility.clone(), evidence.ended_at);
+            evidence.census.push(CensusResponse {
+                facility,
+                requested_at,
+                occupied: census.occupied,
+            });
         }
         evidence.canaries =
             vec![Phi::new("Zanzibarra".to_owned()), Phi::new("0x-CANARY".to_owned())];

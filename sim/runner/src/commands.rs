@@ -273,7 +273,7 @@ pub(crate) fn reproduce(
     seed: u64,
     file: Option<PathBuf>,
     mutation: Option<&str>,
-    shown: ReproduceOutput,
+    outputs: ReproduceOutput,
 ) -> Result<bool> {
     check_name(mutation)?;
     let plan = match file {
@@ -286,8 +286,8 @@ pub(crate) fn reproduce(
             planted::select(id);
         }
         evidence::record_panics();
-        log::install_subscriber(shown.log.is_some());
-        shown.patient.as_deref().inspect(|patient| journal::select_patient(patient));
+        log::install_subscriber(outputs.log.is_some());
+        outputs.patient.as_deref().inspect(|patient| journal::select_patient(patient));
         let (report, lines) = execute_plan(&plan, true);
         let text = log::text();
         serde_json::to_vec(&(&report, &lines, &text)).unwrap_or_default()
@@ -303,12 +303,12 @@ pub(crate) fn reproduce(
     };
     println!("{}", summary_line(&report));
     show_violations(&report);
-    if let Some(file) = shown.html {
+    if let Some(file) = outputs.html {
         std::fs::write(&file, html::page(&plan, &report, &lines)?)
             .with_context(|| file.display().to_string())?;
         println!("trace: {}", file.display());
     }
-    if let Some(file) = shown.log {
+    if let Some(file) = outputs.log {
         std::fs::write(&file, text).with_context(|| file.display().to_string())?;
         println!("log: {}", file.display());
     }

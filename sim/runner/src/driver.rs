@@ -26,16 +26,20 @@ impl SteppedDriver {
 impl Driver for SteppedDriver {
     fn drive(&self, stages: Weak<Stages>) -> Wake {
         let all = [Stage::Write, Stage::Sync, Stage::Checkpoint, Stage::Upkeep];
-        let told = all.map(|stage| {
-            let told = Arc::new(Notify::new());
-            let work =
-                run_stage(Weak::clone(&stages), stage, Arc::clone(&told), self.sync_micros.clone());
+        let signal = all.map(|stage| {
+            let signal = Arc::new(Notify::new());
+            let work = run_stage(
+                Weak::clone(&stages),
+                stage,
+                Arc::clone(&signal),
+                self.sync_micros.clone(),
+            );
             tokio::spawn(work);
-            (stage, told)
+            (stage, signal)
         });
         Box::new(move |stage| {
-            let of_stage = told.iter().filter(|(one, _)| *one == stage);
-            of_stage.for_each(|(_, told)| told.notify_one());
+            let of_stage = signal.iter().filter(|(one, _)| *one == stage);
+            of_stage.for_each(|(_, signal)| signal.notify_one());
         })
     }
 }
@@ -43,11 +47,11 @@ impl Driver for SteppedDriver {
 async fn run_stage(
     stages: Weak<Stages>,
     stage: Stage,
-    told: Arc<Notify>,
+    signal: Arc<Notify>,
     sync_micros: Arc<AtomicU64>,
 ) {
     loop {
-        told.notified().await;
+        signal.notified().await;
         loop {
             match stage {
                 Stage::Write => tokio::task::yield_now().await,

@@ -107,24 +107,24 @@ pub(crate) fn check_run(left: &RunRemains<'_>) -> RunVerdict {
     };
     let evidence = collect_evidence(left, durable);
     journal::show(&evidence);
-    let mut judged = RunVerdict::of(check_all(&evidence));
-    run_hook_checks(left, &evidence, &mut judged);
+    let mut verdict = RunVerdict::of(check_all(&evidence));
+    run_hook_checks(left, &evidence, &mut verdict);
     if matches!(left.plan.topology, Topology::Part(_)) && !is_busy_after_healing(&evidence) {
-        judged.violations.push(ReportedViolation {
+        verdict.violations.push(ReportedViolation {
             property: "goodput-returns".to_owned(),
             invariant: "LIVE-1".to_owned(),
             detail: "no request succeeded after the faults healed".to_owned(),
             at_ms: None,
         });
     }
-    judged.violations.extend(left.seen.borrow().broken.iter().map(|detail| ReportedViolation {
+    verdict.violations.extend(left.seen.borrow().broken.iter().map(|detail| ReportedViolation {
         property: "seen-from-inside".to_owned(),
         invariant: "OWN-1".to_owned(),
         detail: detail.clone(),
         at_ms: None,
     }));
-    add_panics(&mut judged);
-    judged
+    add_panics(&mut verdict);
+    verdict
 }
 
 /// Returns whether any operation succeeded after healing. A trial without one proves nothing, even
@@ -137,12 +137,12 @@ fn is_busy_after_healing(evidence: &Evidence) -> bool {
 }
 
 /// Adds the violations that the scenario's hook reports.
-fn run_hook_checks(left: &RunRemains<'_>, evidence: &Evidence, judged: &mut RunVerdict) {
+fn run_hook_checks(left: &RunRemains<'_>, evidence: &Evidence, verdict: &mut RunVerdict) {
     let hook = left.plan.hook.as_ref().and_then(|part| scenario::hook(&part.name));
     let Some(hook) = hook else { return };
     let ledger = left.ledger.borrow();
     for detail in hook.check(&FinishedRun { notes: &ledger.notes, evidence }) {
-        judged.violations.push(ReportedViolation {
+        verdict.violations.push(ReportedViolation {
             property: hook.name().to_owned(),
             invariant: "of the scenario".to_owned(),
             detail,
@@ -152,14 +152,14 @@ fn run_hook_checks(left: &RunRemains<'_>, evidence: &Evidence, judged: &mut RunV
 }
 
 /// Adds the recorded panics to the results of a trial.
-pub(crate) fn with_panics(mut judged: RunVerdict) -> RunVerdict {
-    add_panics(&mut judged);
-    judged
+pub(crate) fn with_panics(mut verdict: RunVerdict) -> RunVerdict {
+    add_panics(&mut verdict);
+    verdict
 }
 
-fn add_panics(judged: &mut RunVerdict) {
+fn add_panics(verdict: &mut RunVerdict) {
     for panic in PANICS.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
-        judged.violations.push(ReportedViolation {
+        verdict.violations.push(ReportedViolation {
             property: "panic".to_owned(),
             invariant: "LIVE-1".to_owned(),
             detail: panic,

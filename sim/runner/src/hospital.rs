@@ -176,7 +176,7 @@ pub(crate) struct Ledger {
     pub(crate) fed: Option<AuditFeedEvidence>,
     /// Responses that covered several patients: the command id of the audit record, and the
     /// patients.
-    pub(crate) shown: Vec<(CommandId, Vec<EntityId>)>,
+    pub(crate) disclosures: Vec<(CommandId, Vec<EntityId>)>,
     /// The notes recorded by hook clients.
     pub(crate) notes: Vec<HookNote>,
 }

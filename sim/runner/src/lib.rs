@@ -184,8 +184,8 @@ pub fn main(hooks: &'static [&'static dyn Hook]) -> ExitCode {
         }
         Command::Meta { seeds, choice } => commands::meta(choice.plans(seeds), choice.jobs),
         Command::Reproduce { seed, plan, mutation, html, log, patient } => {
-            let shown = commands::ReproduceOutput { html, log, patient };
-            commands::reproduce(seed, plan, mutation.as_deref(), shown)
+            let outputs = commands::ReproduceOutput { html, log, patient };
+            commands::reproduce(seed, plan, mutation.as_deref(), outputs)
         }
         Command::Scenario { file, seeds, from, jobs } => {
             commands::scenario(&file, from..from + seeds, jobs)

@@ -37,9 +37,9 @@ pub(crate) fn run_planted_build() -> Result<ExitCode> {
     if !built.status.success() {
         bail!("the simulator with planted bugs could not be built");
     }
-    let said = String::from_utf8(built.stdout)?;
+    let build_output = String::from_utf8(built.stdout)?;
     let program =
-        said.lines().last().context("the build did not print the path of the simulator")?;
+        build_output.lines().last().context("the build did not print the path of the simulator")?;
     let status = Command::new(program).args(std::env::args_os().skip(1)).status()?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(ExitCode::from(code.unwrap_or(1)))

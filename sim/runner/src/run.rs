@@ -80,7 +80,7 @@ pub(crate) fn execute_plan(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec
     let hosts: Vec<u8> = plan.topology.nodes().into_iter().chain([STORE_HOST]).collect();
     world.cut_power(&hosts);
     let left = RunRemains { plan, world: &world, seen: &seen, ledger: &ledger, stores: &stores };
-    let judged = match trial {
+    let verdict = match trial {
         Some(judge) => evidence::with_panics(judge(&world)),
         None => evidence::check_run(&left),
     };
@@ -102,12 +102,12 @@ pub(crate) fn execute_plan(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec
             .map(|(class, count)| ((*class).to_owned(), *count))
             .collect(),
         marks: marks(),
-        unchecked: judged.unchecked,
-        figures: judged.figures,
+        unchecked: verdict.unchecked,
+        figures: verdict.figures,
         ends: seen.borrow().ends.clone(),
         entropy_calls: interpose::entropy_calls(),
         planted_reached: planted::reached(),
-        violations: judged.violations,
+        violations: verdict.violations,
     };
     (report, trace.take_lines())
 }
@@ -158,11 +158,17 @@ fn populate(world: &mut World, plan: &RunPlan, (seen, ledger, stores): trials::R
     let Some(part) = &plan.hook else { return };
     for number in 0..part.clients {
         let host = HOOK_HOST + u8::try_from(number).unwrap_or(0);
-        let client = (number, nodes.clone());
         world.add(
             host,
             1_000,
-            hook_program(part.clone(), client, work_micros, last_micros, Rc::clone(ledger)),
+            hook_program(
+                part.clone(),
+                number,
+                nodes.clone(),
+                work_micros,
+                last_micros,
+                Rc::clone(ledger),
+            ),
         );
     }
 }

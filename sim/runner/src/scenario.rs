@@ -233,7 +233,8 @@ impl Scenario {
 /// Returns the host program of a hook client.
 pub(crate) fn hook_program(
     part: HookPart,
-    (number, nodes): (u32, Vec<u8>),
+    number: u32,
+    nodes: Vec<u8>,
     begins_micros: u64,
     ends_micros: u64,
     ledger: SharedLedger,

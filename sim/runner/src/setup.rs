@@ -281,7 +281,7 @@ pub(crate) async fn run_node(
     };
     record_audit_key(&node, seen);
     let mut stopping = context.stopping.clone();
-    let asked = tokio::select! {
+    let requested = tokio::select! {
         _ = stopping.wait_for(|stop| *stop) => true,
         reason = node.failed() => {
             record_exit(seen, format!("n{} ended: {reason}", context.host));
@@ -289,7 +289,7 @@ pub(crate) async fn run_node(
         }
         () = sample_for_ever(&node, context, seen) => false,
     };
-    if asked {
+    if requested {
         node.stop().await;
     }
 }
@@ -323,30 +323,28 @@ async fn sample(node: &Node, context: &HostContext) -> Option<NodeSample> {
         return Some(NodeSample { gauges: gauges(node), ..seen });
     };
     let names: BTreeMap<String, u64> = (operations.nodes().iter())
-        .filter_map(|shown| Some((shown["node"].as_str()?.to_owned(), shown["id"].as_u64()?)))
+        .filter_map(|json| Some((json["node"].as_str()?.to_owned(), json["id"].as_u64()?)))
         .collect();
     let own = *names.get(&format!("n{}", context.host))?;
     let mut taken = NodeSample { gauges: gauges(node), ..empty_sample(NodeId(own), context) };
-    for shown in operations.nodes() {
-        let is_draining = match shown["state"].as_str() {
+    for json in operations.nodes() {
+        let is_draining = match json["state"].as_str() {
             Some("up") => false,
             Some("draining") => true,
             Some(_) | None => continue,
         };
-        let Some(id) = shown["id"].as_u64() else { continue };
-        let starts = shown["starts"].as_u64().unwrap_or(0);
-        let since = shown["since"].to_string();
+        let Some(id) = json["id"].as_u64() else { continue };
+        let starts = json["starts"].as_u64().unwrap_or(0);
+        let since = json["since"].to_string();
         taken.alive.insert(NodeId(id), AliveNode { starts, since, is_draining });
     }
-    for shown in operations.shards() {
-        let Some(shard) = shown["shard"].as_u64().and_then(|shard| u16::try_from(shard).ok())
-        else {
+    for json in operations.shards() {
+        let Some(shard) = json["shard"].as_u64().and_then(|shard| u16::try_from(shard).ok()) else {
             continue;
         };
-        let epoch = Epoch(shown["epoch"].as_u64().unwrap_or(0));
-        let owner = shown["owner"].as_str().and_then(|name| names.get(name)).copied();
-        let place =
-            ShardView { epoch, owner: owner.map(NodeId), is_open: shown["state"] == "open" };
+        let epoch = Epoch(json["epoch"].as_u64().unwrap_or(0));
+        let owner = json["owner"].as_str().and_then(|name| names.get(name)).copied();
+        let place = ShardView { epoch, owner: owner.map(NodeId), is_open: json["state"] == "open" };
         taken.view.insert(ShardId(shard), place);
     }
     for shard in node.gateway().runtime.open_shards() {
@@ -381,17 +379,17 @@ fn gauges(node: &Node) -> Vec<Gauge> {
     node.gateway().runtime.usage().into_iter().map(gauge).collect()
 }
 
-fn raft(shown: &Value) -> Option<RaftSample> {
+fn raft(json: &Value) -> Option<RaftSample> {
     Some(RaftSample {
-        term: shown["term"].as_u64()?,
+        term: json["term"].as_u64()?,
         voted_for: None,
-        is_leader: shown["role"] == "leader",
-        voters: match (&shown["voters"], &shown["voters_change"]) {
+        is_leader: json["role"] == "leader",
+        voters: match (&json["voters"], &json["voters_change"]) {
             (Value::Array(voters), Value::Bool(false)) => voters.len(),
             _ => 0,
         },
-        committed_index: shown["applied_index"].as_u64().unwrap_or(0),
-        applied_index: shown["applied_index"].as_u64().unwrap_or(0),
+        committed_index: json["applied_index"].as_u64().unwrap_or(0),
+        applied_index: json["applied_index"].as_u64().unwrap_or(0),
         applied_digest: None,
     })
 }

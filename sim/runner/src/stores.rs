@@ -173,8 +173,9 @@ impl Stores {
     fn with_recorder(&self, store: Arc<dyn Store>, context: &HostContext) -> StoreConfig {
         let time = Arc::clone(&context.time);
         let clock = Arc::new(move || time.monotonic_micros());
-        let who = (NodeId(u64::from(context.host)), context.incarnation);
-        let recorded = RecordingStore::new(store, Arc::clone(&self.commits), who, clock);
+        let node = NodeId(u64::from(context.host));
+        let recorded =
+            RecordingStore::new(store, Arc::clone(&self.commits), node, context.incarnation, clock);
         StoreConfig::Given(GivenStore(Arc::new(recorded)))
     }
 
@@ -289,9 +290,9 @@ async fn serve_store(context: &HostContext, nodes: &[u8], stores: &Stores) -> an
         let clock = Arc::new(move || time.monotonic_micros());
         // The store cannot tell which incarnation of a node it serves, so incarnation 1 is always
         // recorded.
-        let who = (NodeId(u64::from(*node)), 1);
+        let node_id = NodeId(u64::from(*node));
         let commits = Arc::clone(&stores.commits);
-        let recorded = RecordingStore::new(Arc::clone(&rows), commits, who, clock);
+        let recorded = RecordingStore::new(Arc::clone(&rows), commits, node_id, 1, clock);
         let port = STORE_PORT + u16::from(*node);
         let acceptor = PlainAcceptor::bind(&*context.network, &context.address(port)).await?;
         let served = ServedStore::new(Arc::new(recorded) as Arc<dyn Store>);

@@ -203,8 +203,8 @@ fn set_clock(site: &mut Site, off_seconds: i64) -> Result<()> {
     std::fs::rename(file.with_extension("new"), file)?;
     let begin = now();
     loop {
-        let said = MllpClient::connect(site.victim().mllp)?.exchange(CLOCK_PROBE_MESSAGE)?.text;
-        let at = said.split('|').nth(6).context("the acknowledgement has no time")?;
+        let ack_text = MllpClient::connect(site.victim().mllp)?.exchange(CLOCK_PROBE_MESSAGE)?.text;
+        let at = ack_text.split('|').nth(6).context("the acknowledgement has no time")?;
         let at = DateTime::parse_from_str(at, "%Y%m%d%H%M%S%z")?.to_utc();
         if ((at - wall_time()).num_seconds() - off_seconds).abs() < 60 {
             return Ok(());

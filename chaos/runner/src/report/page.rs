@@ -30,8 +30,8 @@ pub(super) fn row(trial: &Trial) -> String {
     let (outcome, alerts) = match &trial.found {
         Ok(found) => found,
         Err(error) => {
-            let said = format!("{error:#}").replace(['|', '\n'], " ");
-            return format!("| {name} | **no result**: {said} |");
+            let error_text = format!("{error:#}").replace(['|', '\n'], " ");
+            return format!("| {name} | **no result**: {error_text} |");
         }
     };
     let delays = &alerts.delays_ms;

@@ -114,12 +114,12 @@ fn run_upgrade_steps(
 
 fn upgrade(cluster: &Cluster, verb: &str) -> Result<Value> {
     let node = &cluster.nodes[0];
-    let said = node.run_json_command(&[
+    let output = node.run_json_command(&[
         "upgrade",
         verb,
         "--to",
         &format!("http://{}", node.http),
         "--json",
     ]);
-    said.with_context(|| format!("medulla upgrade {verb}"))
+    output.with_context(|| format!("medulla upgrade {verb}"))
 }

@@ -187,9 +187,9 @@ impl<'a> Site<'a> {
                 break;
             }
             for (_, caller, observed) in &mut all {
-                let asked = clock.monotonic_micros();
+                let requested_at = clock.monotonic_micros();
                 let answer = caller.call().await;
-                let micros = clock.monotonic_micros().saturating_sub(asked);
+                let micros = clock.monotonic_micros().saturating_sub(requested_at);
                 match answer {
                     // Discard the first search, which opens the connection.
                     Ok(_) if round == 0 => {}

@@ -144,10 +144,12 @@ impl Engine {
         }
         let used = ResourceUse { cpu_micros: process.cpu_micros(), memory_bytes };
         let status = child.wait().map_err(failed)?;
-        let told = ResultRow::read(&fs::read_to_string(&answer).map_err(failed)?);
-        let told = told.filter(|_| status.success());
+        let result_row = ResultRow::read(&fs::read_to_string(&answer).map_err(failed)?);
+        let result_row = result_row.filter(|_| status.success());
         let reason = || format!("{}: {status}", self.program.display());
-        told.map(|told| (told, used)).ok_or_else(|| BenchError::outside("engine", reason()))
+        result_row
+            .map(|result_row| (result_row, used))
+            .ok_or_else(|| BenchError::outside("engine", reason()))
     }
 }
 

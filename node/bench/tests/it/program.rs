@@ -13,13 +13,13 @@ fn bench(arguments: &[&str]) -> Output {
 #[test]
 fn json_output_contains_the_results() {
     // Global options of `medulla` may appear before or after the workload.
-    let asked = ["--medulla", "/nowhere", "--utc", "--json", "observe", "--in-process"];
+    let options = ["--medulla", "/nowhere", "--utc", "--json", "observe", "--in-process"];
     let sizes = ["--patients", "20", "--seconds", "1", "--durability", "none", "--color", "never"];
-    let output = bench(&[&asked[..], &sizes].concat());
-    let (said, told) =
+    let output = bench(&[&options[..], &sizes].concat());
+    let (stdout_text, stderr_text) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert_eq!(output.status.code(), Some(0), "{told}");
-    let report: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
+    assert_eq!(output.status.code(), Some(0), "{stderr_text}");
+    let report: Value = serde_json::from_str(stdout_text.lines().last().unwrap()).unwrap();
     assert_eq!((&report["workload"], &report["errors"]), (&"observe".into(), &0.into()));
     assert!(report["operations"].as_u64() > Some(0), "{report}");
 }
@@ -38,7 +38,7 @@ fn bad_usage_exits_with_2_and_an_unreachable_node_with_1() {
     ];
     for (arguments, code) in cases {
         let output = bench(arguments);
-        let told = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{arguments:?}: {told}");
+        let stderr_text = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{arguments:?}: {stderr_text}");
     }
 }

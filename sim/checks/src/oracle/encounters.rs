@@ -40,8 +40,8 @@ fn order(movement: &Movement) -> MovementOrder<'_> {
 
 fn identity(movement: &Movement) -> MovementIdentity<'_> {
     let source = movement.provenance.source.as_str();
-    let told = movement.stated_at.unix_micros();
-    let times = (movement.at.unix_micros(), told, movement.arrival);
+    let reported_at = movement.stated_at.unix_micros();
+    let times = (movement.at.unix_micros(), reported_at, movement.arrival);
     (times, movement.kind, &movement.message_id, source)
 }
 
@@ -228,7 +228,7 @@ mod tests {
         let kinds = proptest::sample::select(MovementKind::ALL);
         let classes = proptest::sample::select(EncounterClass::ALL);
         (kinds, classes, (0..6_i64, 0..3_i64), 0..3_u8, 0..4_u8, 0..4_u8).prop_map(
-            |(kind, class, (at, told), id, location, prior)| Movement {
+            |(kind, class, (at, reported_at), id, location, prior)| Movement {
                 kind,
                 at: Timestamp::from_unix_seconds(at),
                 message_id: format!("m{id}"),
@@ -236,7 +236,7 @@ mod tests {
                 location: place(location),
                 prior_location: place(prior),
                 provenance: Provenance::default(),
-                stated_at: Timestamp::from_unix_seconds(told),
+                stated_at: Timestamp::from_unix_seconds(reported_at),
                 arrival: 0,
             },
         )

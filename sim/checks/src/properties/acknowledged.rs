@@ -121,10 +121,10 @@ fn has_movement(
 ) -> bool {
     let rows = durable.journals.get(entity).map_or(&[][..], Vec::as_slice);
     rows.iter().flat_map(JournalRow::patient_events).any(|event| {
-        let PatientEvent::MovementRecorded { encounter: told, movement: kept } = event else {
+        let PatientEvent::MovementRecorded { encounter: matching, movement: kept } = event else {
             return false;
         };
-        told == encounter
+        matching == encounter
             && (kept.at, kept.kind) == (movement.at, movement.kind)
             && kept.message_id == movement.message_id
             && kept.provenance.source == movement.provenance.source
@@ -176,8 +176,8 @@ mod tests {
         let mut run = valid_run();
         let (entity, _, command_id) = crate::testing::some_change(&run);
         let other = run.durable.journals.keys().find(|other| **other != entity).unwrap().clone();
-        let told = run.history.iter_mut().filter(|one| one.command_id == command_id);
-        told.for_each(|one| one.others = vec![other.clone()]);
+        let matching = run.history.iter_mut().filter(|one| one.command_id == command_id);
+        matching.for_each(|one| one.others = vec![other.clone()]);
         expect_violation(&check(&run), INVARIANT, "took effect in part");
     }
 }

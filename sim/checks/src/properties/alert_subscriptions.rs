@@ -25,23 +25,26 @@ pub fn check(evidence: &Evidence) -> Findings {
         judge.skip("no client subscribed to alerts");
         return judge.done();
     }
-    let asked = commands(&evidence.history);
+    let requests = commands(&evidence.history);
     for followed in &evidence.followed {
-        let mut told: BTreeMap<&EntityId, Vec<u64>> = BTreeMap::new();
-        for DeliveredAlertChange { patient, sequence, .. } in &followed.told {
-            told.entry(patient).or_default().push(*sequence);
+        let mut delivered: BTreeMap<&EntityId, Vec<u64>> = BTreeMap::new();
+        for DeliveredAlertChange { patient, sequence, .. } in &followed.delivered {
+            delivered.entry(patient).or_default().push(*sequence);
         }
         check_alerts(&mut judge, evidence, followed);
         for (patient, rows) in &evidence.durable.journals {
-            let owed = |row| ExpectedChange::of(patient, row, &asked, evidence, followed);
+            let owed = |row| ExpectedChange::of(patient, row, &requests, evidence, followed);
             let owed: Vec<ExpectedChange> = rows.iter().flat_map(owed).collect();
-            compare(&mut judge, patient, &owed, &told.remove(patient).unwrap_or_default());
+            compare(&mut judge, patient, &owed, &delivered.remove(patient).unwrap_or_default());
         }
-        for (patient, _) in told {
+        for (patient, _) in delivered {
             let detail = format!("{patient:?} has no journal, but a change was delivered for it");
             judge.violate(DURABILITY_INVARIANT, None, detail);
         }
-        judge.figure("changes told", u64::try_from(followed.told.len()).unwrap_or(u64::MAX));
+        judge.figure(
+            "changes delivered",
+            u64::try_from(followed.delivered.len()).unwrap_or(u64::MAX),
+        );
     }
     judge.done()
 }
@@ -60,7 +63,7 @@ fn check_alerts(judge: &mut PropertyFindings, evidence: &Evidence, followed: &Al
             raised.entry(patient).or_default().extend(alerts);
         }
     }
-    for DeliveredAlertChange { patient, sequence, alert } in &followed.told {
+    for DeliveredAlertChange { patient, sequence, alert } in &followed.delivered {
         let (Some(alert), Some(raised)) = (alert, raised.get(patient)) else { continue };
         let Some(place) = raised.iter().position(|(_, one)| one.id == *alert) else {
             let detail = format!("{patient:?}: alert {alert} was delivered but never raised");
@@ -91,7 +94,7 @@ impl ExpectedChange {
     fn of(
         patient: &EntityId,
         row: &JournalRow,
-        asked: &BTreeMap<CommandKey<'_>, CommandAttempts<'_>>,
+        requests: &BTreeMap<CommandKey<'_>, CommandAttempts<'_>>,
         evidence: &Evidence,
         followed: &AlertSubscription,
     ) -> Vec<Self> {
@@ -99,7 +102,7 @@ impl ExpectedChange {
         let due = |answered: Micros| {
             answered.max(evidence.healed_at).saturating_add(evidence.bounds.alert_micros)
         };
-        let is_certain = asked.get(&key).is_some_and(|command| {
+        let is_certain = requests.get(&key).is_some_and(|command| {
             command.invoked_at() >= followed.from
                 && command.acknowledged_at().is_some_and(|at| due(at) <= followed.until)
         });
@@ -128,23 +131,23 @@ fn compare(
     judge: &mut PropertyFindings,
     patient: &EntityId,
     owed: &[ExpectedChange],
-    told: &[u64],
+    delivered: &[u64],
 ) {
-    for pair in told.windows(2).filter(|pair| pair[0] >= pair[1]) {
+    for pair in delivered.windows(2).filter(|pair| pair[0] >= pair[1]) {
         let detail = format!("{patient:?}: change {} was delivered after {}", pair[1], pair[0]);
         judge.violate(INVARIANT, None, detail);
     }
     let is_owed = |sequence: &u64| owed.iter().any(|one| one.sequence == *sequence);
-    for sequence in told.iter().filter(|sequence| !is_owed(sequence)) {
+    for sequence in delivered.iter().filter(|sequence| !is_owed(sequence)) {
         let detail =
             format!("{patient:?}: change {sequence} was delivered but is not in the journal");
         judge.violate(DURABILITY_INVARIANT, None, detail);
     }
     // No change may be missing between the first and last of those that were delivered or required.
-    let counts = |one: &ExpectedChange| one.is_certain || told.contains(&one.sequence);
+    let counts = |one: &ExpectedChange| one.is_certain || delivered.contains(&one.sequence);
     let Some(first) = owed.iter().position(counts) else { return };
     let last = owed.iter().rposition(counts).unwrap_or(first);
-    for one in owed[first..=last].iter().filter(|one| !told.contains(&one.sequence)) {
+    for one in owed[first..=last].iter().filter(|one| !delivered.contains(&one.sequence)) {
         let detail = format!("{patient:?}: alert change {} was not delivered", one.sequence);
         judge.violate(INVARIANT, None, detail);
     }
@@ -158,30 +161,30 @@ mod tests {
     #[test]
     fn subscriber_that_receives_each_change_once_passes() {
         let run = valid_run();
-        assert!(run.followed[0].told.len() > 4);
+        assert!(run.followed[0].delivered.len() > 4);
         assert_no_violations(check(&run));
     }
 
     #[test]
     fn missing_duplicate_or_premature_changes_are_found() {
         let mut lost = valid_run();
-        let first = lost.followed[0].told[0].patient.clone();
+        let first = lost.followed[0].delivered[0].patient.clone();
         let of_first = |one: &DeliveredAlertChange| one.patient == first;
-        assert!(lost.followed[0].told.iter().filter(|one| of_first(one)).count() > 2);
-        lost.followed[0].told.remove(1);
+        assert!(lost.followed[0].delivered.iter().filter(|one| of_first(one)).count() > 2);
+        lost.followed[0].delivered.remove(1);
         expect_violation(&check(&lost), INVARIANT, "was not delivered");
 
         let mut all_lost = valid_run();
-        all_lost.followed[0].told.clear();
+        all_lost.followed[0].delivered.clear();
         expect_violation(&check(&all_lost), INVARIANT, "was not delivered");
 
         let mut twice = valid_run();
-        let again = twice.followed[0].told[0].clone();
-        twice.followed[0].told.insert(1, again);
+        let again = twice.followed[0].delivered[0].clone();
+        twice.followed[0].delivered.insert(1, again);
         expect_violation(&check(&twice), INVARIANT, "was delivered after");
 
         let mut early = valid_run();
-        early.followed[0].told.push(DeliveredAlertChange {
+        early.followed[0].delivered.push(DeliveredAlertChange {
             patient: first,
             sequence: 1_000_000,
             alert: None,
@@ -193,7 +196,7 @@ mod tests {
     fn changes_before_the_subscription_are_not_required() {
         let mut run = valid_run();
         run.followed[0].from = run.ended_at;
-        run.followed[0].told.clear();
+        run.followed[0].delivered.clear();
         assert_no_violations(check(&run));
     }
 }

@@ -29,16 +29,16 @@ struct AuditCounts {
     /// Rejections caused by a version conflict, which the caller may have retried automatically.
     overtaken: usize,
     /// Descriptions of the records, for inclusion in a violation.
-    said: Vec<String>,
+    details: Vec<String>,
 }
 
 impl AuditCounts {
     /// Adds the counts of a second entity that may have executed the command. If either succeeded,
     /// an earlier rejection by the other is ignored.
     fn combine_with(&mut self, other: Option<Self>) {
-        let Self { done, repeated, refused, overtaken, said } = other.unwrap_or_default();
+        let Self { done, repeated, refused, overtaken, details } = other.unwrap_or_default();
         self.overtaken += overtaken;
-        self.said.extend(said);
+        self.details.extend(details);
         self.done += done;
         self.repeated += repeated;
         let is_done = self.done + self.repeated > 0;
@@ -121,7 +121,7 @@ fn is_internal_record(evidence: &Evidence, record: &AuditDraft) -> bool {
 fn count(recorded: &mut AuditCounts, record: &AuditDraft) {
     let AuditDraft { operation, outcome, sequence, at, .. } = record;
     let at_ms = at.unix_micros() / 1_000;
-    recorded.said.push(format!("{operation} {outcome:?} at {at_ms} after sequence {sequence}"));
+    recorded.details.push(format!("{operation} {outcome:?} at {at_ms} after sequence {sequence}"));
     match record.outcome {
         AuditOutcome::Done => recorded.done += 1,
         AuditOutcome::Repeated => recorded.repeated += 1,
@@ -139,19 +139,19 @@ fn check_command_records(
 ) {
     let attempts = &command.attempts;
     let answered = attempts.iter().filter(|attempt| attempt.reply().is_some()).count();
-    let judged = attempts
+    let decided = attempts
         .iter()
         .filter(|attempt| matches!(attempt.outcome, Outcome::Refused { is_judged: true, .. }));
-    let judged = judged.count();
+    let decided = decided.count();
     let at = attempts.last().and_then(|attempt| attempt.completed_at);
     if found.done + found.repeated < answered || (command.is_change() && answered > found.all()) {
         let records = found.done + found.repeated;
         let detail = format!("{} was answered {answered} times, has {records} records", label(key));
         judge.violate(INVARIANT, at, detail);
     }
-    if found.refused + found.overtaken < judged {
+    if found.refused + found.overtaken < decided {
         let records = found.refused + found.overtaken;
-        let detail = format!("{} was refused {judged} times, has {records} records", label(key));
+        let detail = format!("{} was refused {decided} times, has {records} records", label(key));
         judge.violate(INVARIANT, at, detail);
     }
     let possible = attempts.len() - count_early_rejections(command);
@@ -164,8 +164,8 @@ fn check_command_records(
     let is_asked_once = !command.is_change();
     if found.all() > possible && (is_undisturbed || possible == 0 || is_asked_once) {
         let (name, records) = (label(key), found.all());
-        let said = found.said.join("; ");
-        let detail = format!("{name} was tried {possible} times, has {records} records: {said}");
+        let details = found.details.join("; ");
+        let detail = format!("{name} was tried {possible} times, has {records} records: {details}");
         judge.violate(INVARIANT, at, detail);
     }
 }

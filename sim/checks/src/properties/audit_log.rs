@@ -53,7 +53,7 @@ fn check_anchors(judge: &mut PropertyFindings, evidence: &Evidence) {
         let beyond = log.records.iter().filter(|(index, it)| *index >= size && it.at < until);
         let count = beyond.count();
         if count > 0 {
-            let detail = format!("shard {}: {count} records have had no anchor for long", shard.0);
+            let detail = format!("shard {}: {count} records are overdue for an anchor", shard.0);
             judge.violate(INVARIANT, None, detail);
         }
     }
@@ -210,7 +210,7 @@ mod tests {
         let mut run = valid_run();
         run.audit.anchored_until = Some(run.ended_wall);
         run.audit.anchors.clear();
-        expect_violation(&check(&run), INVARIANT, "have had no anchor for long");
+        expect_violation(&check(&run), INVARIANT, "are overdue for an anchor");
         run.audit.anchored_until = Some(Timestamp::MIN);
         assert_no_violations(check(&run));
     }

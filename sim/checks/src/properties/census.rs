@@ -31,18 +31,18 @@ pub fn check(evidence: &Evidence) -> Findings {
     let accepted = accepted_movements(evidence);
     let stored = facilities(&evidence.durable);
     // Check only the facilities whose ADT events appear in the history.
-    let is_told = |facility: &EntityId| {
+    let is_notified = |facility: &EntityId| {
         let places = accepted.values().flatten().flat_map(|movement| &movement.location);
         places.into_iter().any(|place| is_at(facility, place))
     };
-    for (facility, stays) in stored.iter().filter(|(facility, _)| is_told(facility)) {
+    for (facility, stays) in stored.iter().filter(|(facility, _)| is_notified(facility)) {
         let (right, found) = (wards(facility, &accepted), wards(facility, stays));
         compare(&mut judge, facility, "holds", &right, &found);
     }
     for seen in &evidence.census {
         let moved = evidence.history.iter().filter(|operation| {
             matches!(operation.kind, OperationKind::Move { .. })
-                && operation.completed_at.is_none_or(|at| at >= seen.asked_at)
+                && operation.completed_at.is_none_or(|at| at >= seen.requested_at)
         });
         if moved.count() > 0 {
             judge.skip("a census was requested while ADT events were in progress");
@@ -77,8 +77,8 @@ fn accepted_movements(evidence: &Evidence) -> MovementsByEncounter<'_> {
 
 /// Completes an ADT event with data that only the patient record has: the event's arrival order,
 /// and its event time, which is capped if the sender's clock was ahead.
-fn as_recorded<'a>(told: &Movement, rows: impl Iterator<Item = &'a JournalRow>) -> Movement {
-    let mut movement = told.clone();
+fn as_recorded<'a>(reported: &Movement, rows: impl Iterator<Item = &'a JournalRow>) -> Movement {
+    let mut movement = reported.clone();
     for event in rows.flat_map(JournalRow::patient_events) {
         if let PatientEvent::MovementRecorded { movement: recorded, .. } = event {
             movement.arrival = recorded.arrival;
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn census_query_during_adt_events_is_not_checked() {
         let mut run = valid_run();
-        run.census[0].asked_at = 0;
+        run.census[0].requested_at = 0;
         run.census[0].occupied.clear();
         assert_eq!(check(&run).unchecked.len(), 1);
     }

@@ -32,9 +32,9 @@ pub fn check(evidence: &Evidence) -> Findings {
             }
         }
     }
-    for (key, said) in reports_by_observation(evidence) {
+    for (key, reports) in reports_by_observation(evidence) {
         let Some(kept) = kept.get(&key) else { continue };
-        if let Some(last) = last_report(&said).filter(|last| !matches_report(kept, last)) {
+        if let Some(last) = last_report(&reports).filter(|last| !matches_report(kept, last)) {
             let detail =
                 format!("{:?} contains an outdated version of a {:?}", key.0, last.measure);
             judge.violate(INVARIANT, None, detail);
@@ -47,22 +47,22 @@ pub fn check(evidence: &Evidence) -> Findings {
 fn reports_by_observation(
     evidence: &Evidence,
 ) -> BTreeMap<ObservationKey<'_>, Vec<(&Operation, &ReportedValue)>> {
-    let mut said: BTreeMap<ObservationKey<'_>, Vec<_>> = BTreeMap::new();
+    let mut reports: BTreeMap<ObservationKey<'_>, Vec<_>> = BTreeMap::new();
     for operation in &evidence.history {
         let OperationKind::Observe(observed) = &operation.kind else { continue };
         for one in observed {
-            let of = said.entry((&operation.entity, &one.observation)).or_default();
+            let of = reports.entry((&operation.entity, &one.observation)).or_default();
             of.push((operation, one));
         }
     }
-    said
+    reports
 }
 
 /// Returns the last report, if it is certain to be the last and was acknowledged.
-fn last_report<'a>(said: &[(&Operation, &'a ReportedValue)]) -> Option<&'a ReportedValue> {
-    let (last, word) = said.iter().max_by_key(|(operation, _)| operation.invoked_at)?;
+fn last_report<'a>(reports: &[(&Operation, &'a ReportedValue)]) -> Option<&'a ReportedValue> {
+    let (last, word) = reports.iter().max_by_key(|(operation, _)| operation.invoked_at)?;
     let is_before = |other: &Operation| other.completed_at.is_some_and(|at| at < last.invoked_at);
-    let others = said.iter().filter(|(other, _)| !std::ptr::eq(*other, *last));
+    let others = reports.iter().filter(|(other, _)| !std::ptr::eq(*other, *last));
     let is_alone = others
         .into_iter()
         .all(|(other, _)| is_before(other) && !matches!(other.outcome, Outcome::Unknown));

@@ -18,23 +18,23 @@ const INVARIANT_OF_ERASURE: &str = "KEY-1";
 pub fn check(evidence: &Evidence) -> Findings {
     let mut judge = PropertyFindings::of(NAME);
     judge.figure("asked", u64::try_from(evidence.barred.len()).unwrap_or(u64::MAX));
-    for asked in &evidence.barred {
-        let (who, at) = (&asked.principal, Some(asked.at));
-        let (invariant, what) = match asked.bar {
+    for access in &evidence.barred {
+        let (who, at) = (&access.principal, Some(access.at));
+        let (invariant, what) = match access.bar {
             AccessBar::Consent => (INVARIANT, "a record withheld by the patient's consent"),
             AccessBar::Erased => (INVARIANT_OF_ERASURE, "an erased record"),
         };
-        if asked.was_shown {
+        if access.was_disclosed {
             judge.violate(invariant, at, format!("{who} was shown {what}"));
         }
-        let is_told = |record: &AuditDraft| match asked.bar {
+        let is_denial = |record: &AuditDraft| match access.bar {
             AccessBar::Consent => matches!(record.outcome, AuditOutcome::Denied(_)),
             AccessBar::Erased => !matches!(record.outcome, AuditOutcome::Done),
         };
         let mut records = evidence.durable.records();
-        let is_on_record = asked.was_refused
-            && records.any(|(_, _, record)| record.principal.as_str() == who && is_told(record));
-        if asked.was_refused && !is_on_record {
+        let is_on_record = access.was_refused
+            && records.any(|(_, _, record)| record.principal.as_str() == who && is_denial(record));
+        if access.was_refused && !is_on_record {
             let detail = format!("there is no audit record that {who} was denied {what}");
             judge.violate(INVARIANT, at, detail);
         }
@@ -48,29 +48,29 @@ mod tests {
     use crate::evidence::BarredAccess;
     use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
-    fn asked(bar: AccessBar, was_shown: bool) -> BarredAccess {
+    fn access(bar: AccessBar, was_disclosed: bool) -> BarredAccess {
         BarredAccess {
             principal: "snoop-1".to_owned(),
             bar,
             at: 1,
-            was_shown,
-            was_refused: !was_shown,
+            was_disclosed,
+            was_refused: !was_disclosed,
         }
     }
 
     #[test]
     fn forbidden_disclosure_is_found() {
         let mut run = valid_run();
-        run.barred = vec![asked(AccessBar::Consent, true)];
+        run.barred = vec![access(AccessBar::Consent, true)];
         expect_violation(&check(&run), INVARIANT, "was shown a record withheld");
-        run.barred = vec![asked(AccessBar::Erased, true)];
+        run.barred = vec![access(AccessBar::Erased, true)];
         expect_violation(&check(&run), INVARIANT_OF_ERASURE, "was shown an erased record");
     }
 
     #[test]
     fn denial_must_be_audited_as_denied_aud_1() {
         let mut run = valid_run();
-        run.barred = vec![asked(AccessBar::Consent, false)];
+        run.barred = vec![access(AccessBar::Consent, false)];
         expect_violation(&check(&run), INVARIANT, "no audit record");
         let log = run.durable.audit.values_mut().find(|log| !log.records.is_empty()).unwrap();
         let record = &mut log.records[0].1;

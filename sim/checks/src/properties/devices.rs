@@ -101,8 +101,8 @@ fn check_silence(judge: &mut PropertyFindings, evidence: &Evidence) {
     let alerts = open_alerts(evidence);
     for (device, (state, awaited_since)) in &devices {
         let Some((patient, _)) = &state.association else { continue };
-        let is_told = alerts.get(&(patient, device)).copied();
-        if state.silent_since.is_some() && is_told.is_none() {
+        let is_alerted = alerts.get(&(patient, device)).copied();
+        if state.silent_since.is_some() && is_alerted.is_none() {
             let detail = format!("{patient:?} has no alert that {device:?} is inactive");
             judge.violate(INACTIVITY_INVARIANT, None, detail);
         }

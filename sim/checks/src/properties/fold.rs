@@ -51,10 +51,10 @@ pub fn check(evidence: &Evidence) -> Findings {
     for (entity, rows) in &evidence.durable.journals {
         check_sequence(&mut judge, entity, rows);
         let wanted = wanted.remove(entity).unwrap_or_default();
-        check_entity(&mut judge, entity, rows, (wanted, lookup));
+        check_entity(&mut judge, entity, rows, wanted, lookup);
     }
     for (entity, wanted) in wanted {
-        check_entity(&mut judge, entity, &[], (wanted, None));
+        check_entity(&mut judge, entity, &[], wanted, None);
     }
     judge.done()
 }
@@ -64,7 +64,7 @@ fn check_sequence(judge: &mut PropertyFindings, entity: &EntityId, rows: &[Journ
     for row in rows {
         if row.first_sequence != next {
             let found = row.first_sequence;
-            let detail = format!("{entity:?}: journal row {found} where {next} is due");
+            let detail = format!("{entity:?}: journal row {found} found, expected {next}");
             judge.violate(INVARIANT, None, detail);
         }
         next = row.last_sequence() + 1;
@@ -75,12 +75,13 @@ fn check_entity(
     judge: &mut PropertyFindings,
     entity: &EntityId,
     rows: &[JournalRow],
-    wanted: (ExpectedHashes, Option<&Lookup>),
+    wanted: ExpectedHashes,
+    lookup: Option<&Lookup>,
 ) {
     match entity.kind() {
-        EntityKind::Patient => fold::<Patient>(judge, entity, rows, wanted),
-        EntityKind::Device => fold::<Device>(judge, entity, rows, wanted),
-        EntityKind::Facility => fold::<Facility>(judge, entity, rows, wanted),
+        EntityKind::Patient => fold::<Patient>(judge, entity, rows, wanted, lookup),
+        EntityKind::Device => fold::<Device>(judge, entity, rows, wanted, lookup),
+        EntityKind::Facility => fold::<Facility>(judge, entity, rows, wanted, lookup),
     }
 }
 
@@ -129,7 +130,8 @@ fn fold<E: JournaledEntity>(
     judge: &mut PropertyFindings,
     entity: &EntityId,
     rows: &[JournalRow],
-    (mut wanted, lookup): (ExpectedHashes, Option<&Lookup>),
+    mut wanted: ExpectedHashes,
+    lookup: Option<&Lookup>,
 ) {
     let mut state = E::State::default();
     compare::<E>(judge, entity, 0, &state, &mut wanted);
@@ -218,7 +220,7 @@ mod tests {
         let mut run = valid_run();
         let rows = run.durable.journals.values_mut().find(|rows| rows.len() > 2).unwrap();
         rows.remove(1);
-        expect_violation(&check(&run), INVARIANT, "is due");
+        expect_violation(&check(&run), INVARIANT, "found, expected");
     }
 
     #[test]

@@ -120,8 +120,8 @@ fn calls_of(command: &CommandAttempts<'_>, known: RecordKnowledge<'_>) -> Vec<Ti
     let RecordKnowledge { modelled, reported, places } = known;
     if !command.is_change() {
         let reads = command.attempts.iter().filter_map(|attempt| {
-            let asked = read_of(&attempt.outcome, known)?;
-            Some(timed(asked, attempt.invoked_at, attempt.completed_at))
+            let requested = read_of(&attempt.outcome, known)?;
+            Some(timed(requested, attempt.invoked_at, attempt.completed_at))
         });
         return reads.collect();
     }
@@ -129,7 +129,7 @@ fn calls_of(command: &CommandAttempts<'_>, known: RecordKnowledge<'_>) -> Vec<Ti
         return Vec::new();
     }
     let version = command.version();
-    let asked = match command.kind() {
+    let requested = match command.kind() {
         Some(OperationKind::Observe(observed)) => {
             let observed = observed.iter().filter(|one| modelled.contains(&one.measure));
             let values = observed.map(|one| reported_value(one, places));
@@ -143,7 +143,7 @@ fn calls_of(command: &CommandAttempts<'_>, known: RecordKnowledge<'_>) -> Vec<Ti
         )
         | None => RecordCall::Change { version },
     };
-    vec![timed(asked, command.invoked_at(), command.acknowledged_at())]
+    vec![timed(requested, command.invoked_at(), command.acknowledged_at())]
 }
 
 /// Converts the outcome of a read to a model call. An unknown patient counts as a patient with no
@@ -167,11 +167,11 @@ fn read_of(outcome: &Outcome, known: RecordKnowledge<'_>) -> Option<RecordCall> 
 }
 
 const fn timed(
-    asked: RecordCall,
+    requested: RecordCall,
     invoked_at: Micros,
     returned_at: Option<Micros>,
 ) -> Timed<RecordCall> {
-    Timed { call: asked, invoked_at, returned_at }
+    Timed { call: requested, invoked_at, returned_at }
 }
 
 #[cfg(test)]

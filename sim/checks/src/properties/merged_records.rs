@@ -107,8 +107,8 @@ fn check_copies(
         let Some(other) = all.get(retired) else { continue };
         let own =
             other.measures.iter().filter_map(|(measure, values)| Some((*measure, values.back()?)));
-        let told = own.map(|(measure, newest)| (measure, newest.clone()));
-        for (measure, newest) in told.chain(forwarded_values(patient, other)) {
+        let own_values = own.map(|(measure, newest)| (measure, newest.clone()));
+        for (measure, newest) in own_values.chain(forwarded_values(patient, other)) {
             let copies = || link.contributions.get(&measure).into_iter().flatten();
             // The copy may be missing for a valid reason: a record that has its own merged records
             // also contributes their values, and only a limited number are retained. A withdrawn
@@ -179,13 +179,13 @@ fn check_scores(
         return judge.skip("clock skew makes the order of values ambiguous");
     }
     for model in MODELS.into_iter().filter(|model| has_all_inputs(*model, &values)) {
-        let shown = state.scores.get(&model);
+        let actual = state.scores.get(&model);
         let right = expected(model, &values);
-        let agrees = match (shown, right) {
+        let agrees = match (actual, right) {
             (None, None) => true,
-            (Some(shown), Some(right)) => {
-                let bounds = (shown.minimum, shown.maximum, shown.band);
-                bounds == (right.minimum, right.maximum, right.band) && shown.as_of == right.as_of
+            (Some(actual), Some(right)) => {
+                let bounds = (actual.minimum, actual.maximum, actual.band);
+                bounds == (right.minimum, right.maximum, right.band) && actual.as_of == right.as_of
             }
             (Some(_), None) | (None, Some(_)) => false,
         };

@@ -87,7 +87,7 @@ fn check_retry_responses(
 ) {
     let says_reused = |attempt: &&&Operation| {
         let code = ErrorCode::CommandIdReused;
-        matches!(&attempt.outcome, Outcome::Refused { code: said, .. } if *said == code)
+        matches!(&attempt.outcome, Outcome::Refused { code: actual, .. } if *actual == code)
     };
     if attempts.iter().any(|attempt| says_reused(&attempt)) && has_identical_attempts(attempts) {
         let detail = format!("a retry of {} counts as another command", label(key));
@@ -112,11 +112,11 @@ fn check_retry_responses(
 
 /// Returns whether all attempts are known to have identical content.
 fn has_identical_attempts(attempts: &[&Operation]) -> bool {
-    let is_told = |kind: &OperationKind| {
+    let is_reported = |kind: &OperationKind| {
         matches!(kind, OperationKind::Observe(_) | OperationKind::Move { .. })
     };
     attempts.first().is_some_and(|first| {
-        is_told(&first.kind) && attempts.iter().all(|attempt| attempt.kind == first.kind)
+        is_reported(&first.kind) && attempts.iter().all(|attempt| attempt.kind == first.kind)
     })
 }
 

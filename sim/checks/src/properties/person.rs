@@ -23,8 +23,8 @@ pub fn check(evidence: &Evidence) -> Findings {
         let mut state = PatientState::default();
         let events = rows.iter().flat_map(JournalRow::patient_events);
         events.for_each(|event| Patient::evolve(&mut state, event));
-        let shown = state.demographics.phone.value.as_ref().map(|phone| phone.expose());
-        if latest_phone(rows).is_some_and(|said| said != shown) {
+        let actual = state.demographics.phone.value.as_ref().map(|phone| phone.expose());
+        if latest_phone(rows).is_some_and(|reported| reported != actual) {
             judge.violate(INVARIANT, None, format!("{patient:?} has an outdated telephone number"));
         }
     }
@@ -37,14 +37,14 @@ fn latest_phone(rows: &[JournalRow]) -> Option<Option<&String>> {
     let mut last: Option<(Timestamp, Option<&String>)> = None;
     for event in rows.iter().flat_map(JournalRow::patient_events) {
         let PatientEvent::DemographicsStated { patch, stated_at, .. } = event else { continue };
-        let said = match &patch.phone {
+        let reported = match &patch.phone {
             FieldUpdate::Keep => continue,
             FieldUpdate::Clear => None,
             FieldUpdate::Set(phone) => Some(phone.expose()),
         };
-        last = last.max(Some((*stated_at, said)));
+        last = last.max(Some((*stated_at, reported)));
     }
-    last.map(|(_, said)| said)
+    last.map(|(_, reported)| reported)
 }
 
 #[cfg(test)]

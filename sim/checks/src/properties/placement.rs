@@ -118,7 +118,7 @@ fn check_shard(
         judge.violate(
             INVARIANT,
             sample.at,
-            format!("shard {number} is not where the views have it"),
+            format!("shard {number} has a different owner in the views"),
         );
     }
 }
@@ -198,7 +198,7 @@ mod tests {
                 node.view.insert(shard, ShardView { epoch, owner, is_open: true });
             }
         }
-        assert!(!check(&run).violations.is_empty(), "nothing was to move");
+        assert!(!check(&run).violations.is_empty(), "no shard should have moved");
         (run.bounds.moves_max, run.bounds.spread_max) = (1, 2);
         assert_no_violations(check(&run));
     }

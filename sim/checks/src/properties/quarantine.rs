@@ -46,21 +46,21 @@ mod tests {
     #[test]
     fn valid_messages_are_not_quarantined() {
         let (sound, other) = (SourceId::new("LAB|H"), SourceId::new("DESK|H"));
-        let judged = |source: &SourceId, code| {
+        let check_item = |source: &SourceId, code| {
             let mut run = valid_run();
             run.sound_sources.insert(sound.clone());
             run.durable.quarantined.push((source.clone(), code));
             check(&run)
         };
-        assert_no_violations(judged(&other, ErrorCode::Hl7Segment));
-        assert_no_violations(judged(&sound, ErrorCode::PatientUnknown));
+        assert_no_violations(check_item(&other, ErrorCode::Hl7Segment));
+        assert_no_violations(check_item(&sound, ErrorCode::PatientUnknown));
         expect_violation(
-            &judged(&sound, ErrorCode::Hl7Segment),
+            &check_item(&sound, ErrorCode::Hl7Segment),
             INVARIANT,
             "quarantined with MED-HL7",
         );
         expect_violation(
-            &judged(&other, ErrorCode::Overloaded),
+            &check_item(&other, ErrorCode::Overloaded),
             INVARIANT,
             "quarantined with MED-NODE",
         );

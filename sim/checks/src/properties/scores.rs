@@ -80,20 +80,20 @@ fn compare(
     found: Option<&ScoreResult>,
     right: Option<ExpectedScore>,
 ) {
-    let shown = found.map(|result| ExpectedScore {
+    let actual = found.map(|result| ExpectedScore {
         as_of: result.as_of,
         minimum: result.minimum,
         maximum: result.maximum,
         band: result.band,
         complete: result.complete,
     });
-    if shown == right {
+    if actual == right {
         return;
     }
     let model = found.map_or("a model", |result| result.model.label());
     let band = |one: Option<ExpectedScore>| one.map_or("no result", |one| one.band.label());
-    let (at, shown, right) = (row.last_sequence(), band(shown), band(right));
-    let detail = format!("{patient:?} at {at}: {model} says {shown}, should be {right}");
+    let (at, actual, right) = (row.last_sequence(), band(actual), band(right));
+    let detail = format!("{patient:?} at {at}: {model} says {actual}, should be {right}");
     judge.violate(INVARIANT, None, detail);
 }
 

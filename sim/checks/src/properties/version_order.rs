@@ -77,7 +77,7 @@ fn check_own_writes(
     operations: &[&Operation],
     places: &ValueOrder<'_>,
 ) {
-    let mut told: AcknowledgedValues<'_> = BTreeMap::new();
+    let mut acked: AcknowledgedValues<'_> = BTreeMap::new();
     for operation in operations {
         let OperationKind::Observe(observed) = &operation.kind else { continue };
         let Some(at) = operation.done_at() else { continue };
@@ -87,18 +87,18 @@ fn check_own_writes(
             }
             let place = places.reported_position(&one.observation, one.effective_at);
             let value = (place, &one.observation);
-            told.entry((operation.client, one.measure)).or_default().push((at, value));
+            acked.entry((operation.client, one.measure)).or_default().push((at, value));
         }
     }
     for read in operations {
         let Some(seen) = read.reply().and_then(|reply| reply.seen.as_ref()) else { continue };
-        for ((_, measure), values) in told.iter().filter(|((client, _), _)| *client == read.client)
+        for ((_, measure), values) in acked.iter().filter(|((client, _), _)| *client == read.client)
         {
             let before = values.iter().filter(|(at, _)| *at < read.invoked_at);
             let newest = before.map(|(_, value)| *value).max();
-            let shown = seen.newest.get(measure);
-            let shown = shown.map(|(at, id)| (places.returned_position(id, *at), id));
-            if newest > shown {
+            let returned = seen.newest.get(measure);
+            let returned = returned.map(|(at, id)| (places.returned_position(id, *at), id));
+            if newest > returned {
                 let detail = format!("{} misses the client's own write", read.label());
                 judge.violate(INVARIANT, read.completed_at, detail);
             }
@@ -117,7 +117,7 @@ mod tests {
         let mut run = valid_run();
         assert_no_violations(check(&run));
         let last = run.history.iter_mut().rfind(|one| response_version(one).is_some()).unwrap();
-        let Outcome::Done(reply) = &mut last.outcome else { panic!("it was done") };
+        let Outcome::Done(reply) = &mut last.outcome else { panic!("expected a reply") };
         reply.version = Some(0);
         expect_violation(&check(&run), INVARIANT, "has version 0");
     }
@@ -128,7 +128,7 @@ mod tests {
         let read = run.history.iter_mut().rfind(|one| {
             one.reply().and_then(|reply| reply.seen.as_ref()).is_some_and(|s| !s.newest.is_empty())
         });
-        let Outcome::Done(reply) = &mut read.unwrap().outcome else { panic!("it was done") };
+        let Outcome::Done(reply) = &mut read.unwrap().outcome else { panic!("expected a reply") };
         reply.seen.as_mut().unwrap().newest.clear();
         expect_violation(&check(&run), INVARIANT, "misses the client's own write");
     }

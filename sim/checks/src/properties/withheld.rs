@@ -47,25 +47,25 @@ fn check_patient(judge: &mut PropertyFindings, patient: &EntityId, rows: &[Journ
     }
     values.remove_observations(&hidden);
     let labels: Vec<&str> = labels.into_iter().map(String::as_str).collect();
-    let shown = Withheld::of(&state, &labels).without(&state);
-    check_visible_state(judge, patient, &shown, &values, &hidden);
+    let visible = Withheld::of(&state, &labels).without(&state);
+    check_visible_state(judge, patient, &visible, &values, &hidden);
 }
 
 /// Checks the state returned to a caller against the values that the caller may access.
 fn check_visible_state(
     judge: &mut PropertyFindings,
     patient: &EntityId,
-    shown: &PatientState,
+    visible: &PatientState,
     values: &PatientValues,
     hidden: &BTreeSet<&str>,
 ) {
     let of_hidden = |value: &str| hidden.contains(value);
-    for value in shown.measures.values().flatten() {
+    for value in visible.measures.values().flatten() {
         if of_hidden(value.observation.as_str()) {
             judge.violate(INVARIANT, None, format!("{patient:?}: a labelled value is shown"));
         }
     }
-    for result in MODELS.iter().filter_map(|model| shown.scores.get(model)) {
+    for result in MODELS.iter().filter_map(|model| visible.scores.get(model)) {
         let open = expected_at(result.model, values, result.as_of);
         if open.map(|open| (open.minimum, open.band)) != Some((result.minimum, result.band)) {
             let model = result.model.label();
@@ -75,7 +75,7 @@ fn check_visible_state(
     }
     let tells = |alert: &&Alert| {
         let is_of_hidden = match &alert.condition {
-            AlertCondition::Score(model) => shown.scores.get(model).is_none(),
+            AlertCondition::Score(model) => visible.scores.get(model).is_none(),
             AlertCondition::CriticalValue(_) | AlertCondition::FlaggedResult(_) => {
                 alert.observation.as_ref().is_some_and(|id| of_hidden(id.as_str()))
             }
@@ -86,7 +86,7 @@ fn check_visible_state(
         };
         is_of_hidden && alert.severity != Severity::Critical
     };
-    for alert in shown.alerts.values().filter(tells) {
+    for alert in visible.alerts.values().filter(tells) {
         let detail = format!("{patient:?}: a warning of {:?} is shown", alert.condition);
         judge.violate(INVARIANT, None, detail);
     }

@@ -77,11 +77,11 @@ impl RpcReporter {
         let (mut client, mut turn) = (None, self.plan.nodes.all.len() - 1);
         let mut number = 0;
         while self.context.time.monotonic_micros() < self.plan.ends_micros {
-            let told = self.next(number);
+            let lab_result = self.next(number);
             for attempt in 0..ATTEMPTS_MAX {
                 // Order is guaranteed only for first attempts over one connection (ORD-1).
                 let order = (attempt == 0).then_some(number);
-                if self.attempt_report(&mut client, turn, &told, order).await {
+                if self.attempt_report(&mut client, turn, &lab_result, order).await {
                     break;
                 }
                 (client, turn) = (None, turn + 1);
@@ -116,7 +116,7 @@ impl RpcReporter {
         &self,
         client: &mut Option<Client>,
         turn: usize,
-        told: &NamedResult,
+        lab_result: &NamedResult,
         order: Option<u64>,
     ) -> bool {
         let now = || self.context.time.monotonic_micros();
@@ -125,17 +125,17 @@ impl RpcReporter {
         self.ledger.borrow_mut().operations.push(Operation {
             client: ClientId(self.plan.client),
             source: SourceId::new(format!("rpc:{}", self.principal)),
-            command_id: CommandId::new(told.name.clone()),
-            entity: EntityId::new(tenant, EntityKind::Patient, &told.patient),
+            command_id: CommandId::new(lab_result.name.clone()),
+            entity: EntityId::new(tenant, EntityKind::Patient, &lab_result.patient),
             others: Vec::new(),
-            kind: OperationKind::Observe(vec![told.observed.clone()]),
+            kind: OperationKind::Observe(vec![lab_result.observed.clone()]),
             order,
             invoked_at: now(),
             completed_at: None,
             outcome: Outcome::Unknown,
         });
-        let asked = self.send_observation(client, turn, told).await;
-        let outcome = match asked {
+        let sent = self.send_observation(client, turn, lab_result).await;
+        let outcome = match sent {
             Ok(reply) => Outcome::Done(reply),
             Err(ClientError::Refused { code, .. }) => outcome_of_error(code),
             Err(_) => Outcome::Unknown,
@@ -153,14 +153,14 @@ impl RpcReporter {
         &self,
         client: &mut Option<Client>,
         turn: usize,
-        told: &NamedResult,
+        lab_result: &NamedResult,
     ) -> Result<ClientReply, ClientError> {
         if client.is_none() {
             let node = self.plan.nodes.at(turn, self.context.time.monotonic_micros());
             *client = Some(Client::connect(self.config(node)).await?);
         }
         let Some(client) = client else { return Err(ClientError::Closed) };
-        let receipt = client.observe(&told.patient, told.to_new_observation()).await?;
+        let receipt = client.observe(&lab_result.patient, lab_result.to_new_observation()).await?;
         let (is_repeated, version) = (receipt.repeated, Some(receipt.sequence));
         Ok(ClientReply { is_repeated, version, ..ClientReply::default() })
     }

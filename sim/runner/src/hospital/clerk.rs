@@ -64,12 +64,12 @@ struct QuarantinedItem {
 }
 
 impl QuarantinedItem {
-    fn read(shown: &Value) -> Option<Self> {
+    fn read(item_json: &Value) -> Option<Self> {
         Some(Self {
-            id: shown["id"].as_str()?.to_owned(),
-            attempts: shown["attempts"].as_u64()?,
-            bytes: shown["bytes"].as_u64()?,
-            is_settled: !shown["resolved_at"].is_null(),
+            id: item_json["id"].as_str()?.to_owned(),
+            attempts: item_json["attempts"].as_u64()?,
+            bytes: item_json["bytes"].as_u64()?,
+            is_settled: !item_json["resolved_at"].is_null(),
         })
     }
 }
@@ -95,8 +95,8 @@ impl Clerk {
         let about =
             MessageSubject { system: &self.system, number, patient, now_micros: self.now() };
         let kind = if number == 0 { MessageKind::Admit } else { MessageKind::Vitals };
-        let told = generate_message(&self.context.rng, about, kind)?;
-        let broken = without_patient(&told.bytes);
+        let sent_message = generate_message(&self.context.rng, about, kind)?;
+        let broken = without_patient(&sent_message.bytes);
         let mut known = BTreeSet::new();
         while self.now() < self.plan.ends_micros {
             self.send_broken_message(&broken).await?;
@@ -104,7 +104,7 @@ impl Clerk {
                 self.send_broken_message(&broken).await?;
             }
             let item = self.find(&known, broken.len() as u64).await?;
-            self.repair(item.clone(), &told, known.is_empty()).await?;
+            self.repair(item.clone(), &sent_message, known.is_empty()).await?;
             known.insert(item.id);
             if !self.context.rng.chance_permille(AGAIN_PERMILLE) {
                 return Some(());
@@ -187,20 +187,20 @@ impl Clerk {
     async fn repair(
         &self,
         item: QuarantinedItem,
-        told: &SentMessage,
+        sent_message: &SentMessage,
         is_first: bool,
     ) -> Option<()> {
-        let text = String::from_utf8_lossy(&told.bytes).into_owned();
+        let text = String::from_utf8_lossy(&sent_message.bytes).into_owned();
         let path = format!("/api/v1/quarantine/{}", item.id);
         let desk = format!("desk-{}", self.context.incarnation);
-        let mut shown = item.clone();
+        let mut item_json = item.clone();
         let mut tried = Vec::new();
-        while !shown.is_settled {
+        while !item_json.is_settled {
             // If the message was already accepted, this replay is a duplicate with a command id
             // that nothing else uses. It is sent as the clerk and not recorded as an attempt.
             let principal = if is_first { &desk } else { CLERK };
             if is_first {
-                tried.push((shown.attempts, self.record_attempt(&shown, told)));
+                tried.push((item_json.attempts, self.record_attempt(&item_json, sent_message)));
             }
             let turn = usize::try_from(self.context.rng.below(60)).unwrap_or(0);
             let node = self.plan.nodes.at(turn, self.now());
@@ -216,12 +216,12 @@ impl Clerk {
             if let Some((_, at)) = tried.last() {
                 self.ledger.borrow_mut().operations[*at].completed_at = Some(self.now());
             }
-            shown =
+            item_json =
                 QuarantinedItem::read(&self.request_until_ok("GET", &path, CLERK, None).await?)?;
         }
         // The command id includes the item's attempt count, so a different count means that the
         // command had a different id.
-        let is_one_name = tried.iter().all(|(attempts, _)| *attempts == shown.attempts);
+        let is_one_name = tried.iter().all(|(attempts, _)| *attempts == item_json.attempts);
         if is_one_name {
             tried.last().iter().for_each(|(_, at)| self.record_success(*at));
         }
@@ -229,16 +229,16 @@ impl Clerk {
     }
 
     /// Records an attempt and returns its index in the ledger.
-    fn record_attempt(&self, item: &QuarantinedItem, told: &SentMessage) -> usize {
-        let name = format!("{}.repair-{}-{}", told.control_id, item.id, item.attempts);
+    fn record_attempt(&self, item: &QuarantinedItem, sent_message: &SentMessage) -> usize {
+        let name = format!("{}.repair-{}-{}", sent_message.control_id, item.id, item.attempts);
         let mut ledger = self.ledger.borrow_mut();
         ledger.operations.push(Operation {
             client: ClientId(self.plan.client),
             source: SourceId::new(format!("{}|H", self.system)),
             command_id: CommandId::new(name),
-            entity: told.patient.clone(),
+            entity: sent_message.patient.clone(),
             others: Vec::new(),
-            kind: told.kind.clone(),
+            kind: sent_message.kind.clone(),
             order: None,
             invoked_at: self.now(),
             completed_at: None,

@@ -148,20 +148,20 @@ pub(super) async fn request_census(
         let node = nodes.at(turn, context.time.monotonic_micros());
         let ask =
             HttpRequest { method: "GET", path: &path, principal: DUTY, key: None, body: None };
-        let asked_at = context.time.monotonic_micros();
+        let requested_at = context.time.monotonic_micros();
         if let Ok(answer) = http(&context.network, &http_address(node), ask).await
             && answer.status == 200
         {
             let facility = EntityId::new(TenantId::new("default"), EntityKind::Facility, facility);
             let occupied = wards(&answer.body["wards"]);
-            ledger.borrow_mut().census.push(CensusResponse { facility, asked_at, occupied });
+            ledger.borrow_mut().census.push(CensusResponse { facility, requested_at, occupied });
             return;
         }
     }
 }
 
-fn wards(shown: &Value) -> BTreeMap<String, u32> {
-    let all = shown.as_object().into_iter().flatten();
+fn wards(census_json: &Value) -> BTreeMap<String, u32> {
+    let all = census_json.as_object().into_iter().flatten();
     let beds = |count: &Value| count.as_u64().and_then(|count| u32::try_from(count).ok());
     all.filter_map(|(ward, count)| Some((ward.clone(), beds(count)?))).collect()
 }

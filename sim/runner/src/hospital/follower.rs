@@ -99,20 +99,23 @@ async fn follow(
     let mut alerts = client.subscribe_alerts(position.clone()).await?;
     *position = alerts.position().cloned();
     let from = context.time.monotonic_micros();
-    let begun = AlertSubscription { from, until: from, told: Vec::new() };
+    let begun = AlertSubscription { from, until: from, delivered: Vec::new() };
     ledger.borrow_mut().followed.get_or_insert(begun);
     // Buffer changes until one arrives with a position, because changes received without a position
     // are delivered again after a failover.
-    let mut told = Vec::new();
+    let mut delivered = Vec::new();
     while let Some(item) = alerts.next().await {
         let item = item?;
         let patient = EntityId::new(TenantId::new("default"), EntityKind::Patient, &item.patient);
         let alert = item.alert.map(|alert| AlertId::new(alert.id));
-        told.push(DeliveredAlertChange { patient, sequence: item.sequence, alert });
+        delivered.push(DeliveredAlertChange { patient, sequence: item.sequence, alert });
         if item.position.is_some() {
             *position = item.position;
             let mut ledger = ledger.borrow_mut();
-            ledger.followed.iter_mut().for_each(|followed| followed.told.append(&mut told));
+            ledger
+                .followed
+                .iter_mut()
+                .for_each(|followed| followed.delivered.append(&mut delivered));
         }
         if context.rng.chance_permille(50) {
             tokio::time::sleep(Duration::from_millis(context.rng.below(SLOW_MS_MAX))).await;

@@ -214,12 +214,12 @@ pub(crate) fn generate_message(
     let (bed, ward) = (rng.below(6), rng.below(3));
     let body = match kind {
         MessageKind::Vitals | MessageKind::Critical | MessageKind::Fahrenheit => {
-            let (lines, said) = if kind == MessageKind::Fahrenheit {
+            let (lines, reported) = if kind == MessageKind::Fahrenheit {
                 fahrenheit(rng, &at)
             } else {
                 vitals(rng, &at, kind == MessageKind::Critical)
             };
-            measured = said;
+            measured = reported;
             lines
         }
         MessageKind::Admit
@@ -252,16 +252,22 @@ pub(crate) fn generate_message(
          {}{body}",
         person(patient)
     );
-    let told = decode_sent_message(text.into_bytes(), control_id, now)?;
+    let sent_message = decode_sent_message(text.into_bytes(), control_id, now)?;
     assert_eq!(
-        told.patient.key(),
+        sent_message.patient.key(),
         format!("H.{patient}"),
         "the message was decoded with a different patient"
     );
     let at = at_micros.div_euclid(SECOND_MICROS) * SECOND_MICROS;
     let ward = format!("W{ward}");
-    assert_decoded_as_intended(&told.kind, kind, Timestamp::from_unix_micros(at), &ward, &measured);
-    Some(told)
+    assert_decoded_as_intended(
+        &sent_message.kind,
+        kind,
+        Timestamp::from_unix_micros(at),
+        &ward,
+        &measured,
+    );
+    Some(sent_message)
 }
 
 /// Asserts that a message decodes to what it was generated from, because the checkers rely on the
@@ -378,8 +384,8 @@ mod tests {
     fn dates_before_the_simulation_start_are_formatted() {
         let day = DAY_SECONDS * SECOND_MICROS;
         let cases = [(0, "20260101000000"), (-1, "20251231235959"), (-day, "20251231000000")];
-        for (micros, shown) in cases {
-            assert_eq!(stamp(WORLD_BEGINS_UNIX_MICROS + micros), shown);
+        for (micros, formatted) in cases {
+            assert_eq!(stamp(WORLD_BEGINS_UNIX_MICROS + micros), formatted);
         }
         let days = stamp(WORLD_BEGINS_UNIX_MICROS - 4 * day + SECOND_MICROS);
         assert_eq!(days, "20251228000001");
@@ -402,8 +408,8 @@ mod tests {
         for kind in kinds {
             let about =
                 MessageSubject { system: "LAB", number: 1, patient: 7, now_micros: 5_000_000 };
-            let told = generate_message(&rng, about, kind).unwrap();
-            match told.kind {
+            let sent_message = generate_message(&rng, about, kind).unwrap();
+            match sent_message.kind {
                 OperationKind::Observe(observed) => assert!(!observed.is_empty()),
                 OperationKind::Move { .. } => assert_ne!(kind, MessageKind::Vitals),
                 OperationKind::Part { .. } => assert!(matches!(kind, MessageKind::Unmerge { .. })),
@@ -413,7 +419,7 @@ mod tests {
                 OperationKind::Read => panic!("no message is a read"),
             }
             let is_merge = matches!(kind, MessageKind::Merge { .. });
-            assert_eq!(told.further.len(), if is_merge { 2 } else { 0 });
+            assert_eq!(sent_message.further.len(), if is_merge { 2 } else { 0 });
         }
     }
 }

@@ -176,8 +176,8 @@ impl Monitor<'_> {
             result["id"] = json!(right);
             self.put(&path, result).await?;
         }
-        let (status, shown) = self.get(&path).await;
-        let subject = &shown["subject"]["reference"];
+        let (status, response_body) = self.get(&path).await;
+        let subject = &response_body["subject"]["reference"];
         let is_right = *subject == format!("Patient/{right}");
         let is_answered = !matches!(status, 0 | 429 | 500..);
         assert!(is_right || !is_answered, "a corrected result: {status} {subject}");
@@ -203,9 +203,9 @@ impl Monitor<'_> {
             fields.remove("valueQuantity");
         }
         self.put(&format!("/fhir/Observation/{patient}bp"), result).await?;
-        let (status, shown) = self.get(&format!("/api/v1/patients/{patient}")).await;
+        let (status, response_body) = self.get(&format!("/api/v1/patients/{patient}")).await;
         for measure in ["systolic-pressure", "diastolic-pressure"] {
-            let latest = shown["latest"].as_array().into_iter().flatten();
+            let latest = response_body["latest"].as_array().into_iter().flatten();
             let is_there = latest.into_iter().any(|value| value["measure"] == measure);
             assert!(is_there || status != 200, "the {measure} of a result is missing");
         }

@@ -173,7 +173,7 @@ impl Officer {
                 principal,
                 bar,
                 at,
-                was_shown: matches!(status, Ok(200)),
+                was_disclosed: matches!(status, Ok(200)),
                 was_refused: matches!(status, Ok(404)),
             });
         }

@@ -64,8 +64,8 @@ async fn operate(plan: &ClientPlan, context: &HostContext) {
 async fn resume_node(plan: &ClientPlan, context: &HostContext, node: u8) -> bool {
     let path = format!("/api/v1/nodes/{}/resume", name(node));
     let asks = plan.nodes.all.iter().map(|at| {
-        let asked = post_to_node(*at, context, &path, json!({}));
-        Box::pin(async { if asked.await? < 300 { Ok(()) } else { Err(io::Error::other("no")) } })
+        let request = post_to_node(*at, context, &path, json!({}));
+        Box::pin(async { if request.await? < 300 { Ok(()) } else { Err(io::Error::other("no")) } })
     });
     select_ok(asks).await.is_ok()
 }

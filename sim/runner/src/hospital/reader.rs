@@ -62,8 +62,8 @@ async fn read_until_over(plan: &ClientPlan, ledger: &SharedLedger, context: &Hos
 
 /// Returns the measure and observation id of each latest value in a response.
 fn newest(body: &Value) -> Vec<(String, String)> {
-    let shown = body["latest"].as_array().into_iter().flatten();
-    let present = shown.filter(|value| value["future_dated"] != true);
+    let latest_values = body["latest"].as_array().into_iter().flatten();
+    let present = latest_values.filter(|value| value["future_dated"] != true);
     present
         .filter_map(|value| {
             let (measure, id) = (value["measure"].as_str()?, value["observation"].as_str()?);

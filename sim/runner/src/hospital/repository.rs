@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn frames_are_split_by_their_length_prefix() {
         let text = b"60 <85>1 2026-01-01T00:00:00Z n1 medulla 3.71 x";
-        assert!(first_frame(text).is_none(), "not all of it is there");
+        assert!(first_frame(text).is_none(), "the frame is incomplete");
         let text = b"38 <85>1 2026-01-01T00:00:00Z n1 m 3.71 x9 <8";
         let (message, rest) = first_frame(text).unwrap();
         assert_eq!((record_position(message), rest), (Some((3, 71)), &b"9 <8"[..]));

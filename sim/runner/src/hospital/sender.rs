@@ -101,8 +101,8 @@ impl Sender {
             };
             let about =
                 MessageSubject { system: &self.system, number, patient, now_micros: self.now() };
-            if let Some(told) = generate_message(self.rng(), about, kind) {
-                let is_done = self.deliver(&mut route, &told, number).await;
+            if let Some(message) = generate_message(self.rng(), about, kind) {
+                let is_done = self.deliver(&mut route, &message, number).await;
                 if of_twins.is_some() {
                     twins.advance_step(is_done);
                 }
@@ -142,27 +142,27 @@ impl Sender {
 
     /// Sends a message until it is acknowledged, and occasionally once more afterwards. Returns
     /// whether it received a final ACK.
-    async fn deliver(&self, route: &mut Route, told: &SentMessage, number: u64) -> bool {
+    async fn deliver(&self, route: &mut Route, message: &SentMessage, number: u64) -> bool {
         // Only single-command messages are sent twice concurrently. With several commands, each
         // copy could execute some of them, and it would be impossible to determine which.
-        let is_hasty = self.rng().chance_permille(TWICE_PERMILLE) && told.further.is_empty();
-        if is_hasty && Box::pin(self.deliver_twice(route, told)).await {
+        let is_hasty = self.rng().chance_permille(TWICE_PERMILLE) && message.further.is_empty();
+        if is_hasty && Box::pin(self.deliver_twice(route, message)).await {
             return true;
         }
         for attempt in 0..ATTEMPTS_MAX {
-            let at = self.record_attempt(told, (attempt == 0 && !is_hasty).then_some(number));
-            let answer = self.send(route, told).await;
-            let is_done = self.record_outcome(at, told, answer);
+            let at = self.record_attempt(message, (attempt == 0 && !is_hasty).then_some(number));
+            let answer = self.send(route, message).await;
+            let is_done = self.record_outcome(at, message, answer);
             if is_done {
                 if self.rng().chance_permille(50) {
-                    let again = self.record_attempt(told, None);
-                    let answer = self.send(route, told).await;
+                    let again = self.record_attempt(message, None);
+                    let answer = self.send(route, message).await;
                     if answer.is_err() {
                         // A late ACK could be mistaken for that of the next message, so drop the
                         // connection.
                         route.line = None;
                     }
-                    self.record_outcome(again, told, answer);
+                    self.record_outcome(again, message, answer);
                 }
                 return true;
             }
@@ -176,25 +176,26 @@ impl Sender {
 
     /// Sends a message over two connections, like a system that restarts while its old connection
     /// is still being read.
-    async fn deliver_twice(&self, route: &mut Route, told: &SentMessage) -> bool {
-        let places = [self.record_attempt(told, None), self.record_attempt(told, None)];
+    async fn deliver_twice(&self, route: &mut Route, message: &SentMessage) -> bool {
+        let places = [self.record_attempt(message, None), self.record_attempt(message, None)];
         let turn = route.turn + usize::try_from(self.rng().below(2)).unwrap_or(0);
         let mut other = Route { line: None, turn };
-        let (first, second) = tokio::join!(self.send(route, told), self.send(&mut other, told));
+        let (first, second) =
+            tokio::join!(self.send(route, message), self.send(&mut other, message));
         if first.is_err() {
             route.line = None;
         }
-        let is_done = self.record_outcome(places[0], told, first);
-        self.record_outcome(places[1], told, second) || is_done
+        let is_done = self.record_outcome(places[0], message, first);
+        self.record_outcome(places[1], message, second) || is_done
     }
 
     async fn send(
         &self,
         route: &mut Route,
-        told: &SentMessage,
+        message: &SentMessage,
     ) -> std::io::Result<Acknowledgement> {
-        let further = u32::try_from(told.further.len()).unwrap_or(0);
-        self.exchange(route, &told.bytes, 1 + further).await
+        let further = u32::try_from(message.further.len()).unwrap_or(0);
+        self.exchange(route, &message.bytes, 1 + further).await
     }
 
     async fn exchange(
@@ -216,7 +217,7 @@ impl Sender {
 
     /// Records the start of an attempt, with one entry per command in the message. Returns the
     /// ledger index of the first entry.
-    fn record_attempt(&self, told: &SentMessage, order: Option<u64>) -> usize {
+    fn record_attempt(&self, message: &SentMessage, order: Option<u64>) -> usize {
         let now = self.now();
         let operation =
             |entity: &EntityId, command_id: &str, kind: OperationKind, order| Operation {
@@ -233,9 +234,9 @@ impl Sender {
             };
         let mut ledger = self.ledger.borrow_mut();
         let at = ledger.operations.len();
-        let first = operation(&told.patient, &told.control_id, told.kind.clone(), order);
+        let first = operation(&message.patient, &message.control_id, message.kind.clone(), order);
         ledger.operations.push(first);
-        let further = told.further.iter();
+        let further = message.further.iter();
         let further =
             further.map(|(entity, id)| operation(entity, id, OperationKind::Change, None));
         ledger.operations.extend(further);
@@ -246,12 +247,12 @@ impl Sender {
     fn record_outcome(
         &self,
         at: usize,
-        told: &SentMessage,
+        message: &SentMessage,
         answer: std::io::Result<Acknowledgement>,
     ) -> bool {
         let now = self.now();
         let (outcome, is_done) = match answer {
-            Ok(answer) if answer.control_id != told.control_id => (Outcome::Unknown, false),
+            Ok(answer) if answer.control_id != message.control_id => (Outcome::Unknown, false),
             Ok(answer) if answer.code == "AA" => {
                 let reply = ClientReply { is_repeated: answer.is_repeat, ..ClientReply::default() };
                 (Outcome::Done(reply), true)
@@ -264,7 +265,7 @@ impl Sender {
         if matches!(outcome, Outcome::Done(_)) {
             *answered += 1;
         }
-        let last = told.further.len();
+        let last = message.further.len();
         for (place, operation) in operations.iter_mut().skip(at).take(1 + last).enumerate() {
             operation.completed_at = Some(now);
             // A rejection applies to the last command. The preceding commands took effect, in this

@@ -55,9 +55,9 @@ pub(super) fn begin(plan: &RunPlan) -> TrialChecker {
             let lived = std::panic::catch_unwind(|| PlannedCluster::new(seed).run_to_end());
             // The panic hook has already recorded the panic's message.
             let Ok((broken, figures)) = lived else { return all };
-            let judged = to_verdict("plan-keeps-owners", "OWN-1, LIVE-1", broken, &figures);
-            all.violations.extend(judged.violations);
-            all.figures.extend(judged.figures);
+            let verdict = to_verdict("plan-keeps-owners", "OWN-1, LIVE-1", broken, &figures);
+            all.violations.extend(verdict.violations);
+            all.figures.extend(verdict.figures);
         }
         all
     })

@@ -39,9 +39,9 @@ fn asker(
         let log = Arc::clone(&log);
         async move {
             for round in 0..rounds {
-                let asked = ask(&context, round);
+                let request = ask(&context, round);
                 let limit = std::time::Duration::from_secs(5);
-                match tokio::time::timeout(limit, asked).await {
+                match tokio::time::timeout(limit, request).await {
                     Ok(Ok(())) => note(&log, &context, "answered"),
                     Ok(Err(error)) => note(&log, &context, &error.kind().to_string()),
                     Err(_) => note(&log, &context, "no answer"),

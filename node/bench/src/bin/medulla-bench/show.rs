@@ -56,7 +56,7 @@ pub(crate) fn report(report: Report, screen: Screen) -> Result<(), BenchError> {
 /// Prints every goal with its measured value.
 pub(crate) fn all(all: All, screen: Screen) -> Result<(), BenchError> {
     let head = ["run", "figure", "goal", "measured", "ratio", "met"].map(str::to_owned);
-    let rows: Vec<_> = std::iter::once(head).chain(all.judged.iter().map(cells)).collect();
+    let rows: Vec<_> = std::iter::once(head).chain(all.results.iter().map(cells)).collect();
     for line in columns(&rows) {
         if screen.is_json { note(line) } else { output(&line)? }
     }
@@ -73,24 +73,24 @@ pub(crate) fn all(all: All, screen: Screen) -> Result<(), BenchError> {
     }
 }
 
-fn cells(judged: &GoalResult) -> [String; 6] {
+fn cells(goal_result: &GoalResult) -> [String; 6] {
     let number =
         |number: Option<f64>| number.map_or_else(|| "-".to_owned(), |one| format!("{one:.2}"));
-    let sign = match judged.goal.better {
+    let sign = match goal_result.goal.better {
         Better::More => "at least",
         Better::Less => "at most",
     };
-    let met = match (judged.is_met(), judged.measured) {
+    let met = match (goal_result.is_met(), goal_result.measured) {
         (true, _) => "yes",
         (false, Some(_)) => "no",
         (false, None) => "not measured",
     };
     [
-        judged.goal.run.to_owned(),
-        judged.goal.figure.to_owned(),
-        format!("{sign} {}", judged.goal.wanted),
-        number(judged.measured),
-        number(judged.ratio),
+        goal_result.goal.run.to_owned(),
+        goal_result.goal.figure.to_owned(),
+        format!("{sign} {}", goal_result.goal.wanted),
+        number(goal_result.measured),
+        number(goal_result.ratio),
         met.to_owned(),
     ]
 }

@@ -69,9 +69,10 @@ pub(super) async fn run(address: &str, clock: &Arc<dyn Clock>) -> Result<Report,
 async fn manifest(address: &str) -> Result<Value, BenchError> {
     let mut connection = Connection::open(address).await.map_err(failed)?;
     let headers = "accept: application/fhir+json\r\nprefer: respond-async\r\n";
-    let asked = connection.exchange(&http::bare("GET", EXPORT, headers)).await.map_err(failed)?;
-    let place = asked.location.as_deref().filter(|_| asked.status == 202);
-    let place = http::get(path_of(place.ok_or_else(|| failed(asked.code()))?));
+    let kick_off =
+        connection.exchange(&http::bare("GET", EXPORT, headers)).await.map_err(failed)?;
+    let place = kick_off.location.as_deref().filter(|_| kick_off.status == 202);
+    let place = http::get(path_of(place.ok_or_else(|| failed(kick_off.code()))?));
     for _ in 0..POLLS_MAX {
         let answer = connection.exchange(&place).await.map_err(failed)?;
         match answer.status {

@@ -128,14 +128,14 @@ async fn write_to_the_last_owner(
             let (source, patient) = (source.clone(), patient.clone());
             async move {
                 tokio::time::sleep(Duration::from_millis(number * MOVE_RACE_INTERVAL_MS)).await;
-                let told = {
+                let named = {
                     let mut queue = queue.borrow_mut();
                     queue.serial += 1;
                     let ask = queue.asker.results(&context.rng, runtime.now(), patient);
                     let command_id = CommandId::new(format!("h{}", queue.serial));
                     NamedRequest { client, source, command_id, ask: Rc::new(ask), order: None }
                 };
-                attempt(runtime, context, told, desk).await;
+                attempt(runtime, context, named, desk).await;
             }
         };
         join_all((0..MOVE_RACE_COMMANDS).map(one)).await;
@@ -174,7 +174,7 @@ async fn work_as(runtime: &Runtime, context: &HostContext, client: u32, desk: Cl
         let is_calm = context.time.outside_micros() > times.heal_micros + BURSTS_END_MICROS;
         let batch =
             next_batch(&mut queue.borrow_mut(), context, client, &source, is_calm, runtime.now());
-        join_all(batch.into_iter().map(|told| attempt(runtime, context, told, desk))).await;
+        join_all(batch.into_iter().map(|named| attempt(runtime, context, named, desk))).await;
         let pause = context.rng.below(PAUSE_MS);
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
@@ -297,7 +297,7 @@ async fn audit_multi_patient_read(
         client: None,
     };
     if runtime.record_touching(record, &patients).await.is_ok() {
-        ledger.borrow_mut().shown.push((command_id, patients));
+        ledger.borrow_mut().disclosures.push((command_id, patients));
     }
 }
 
@@ -307,13 +307,13 @@ pub(super) async fn find_missing_access(
     runtime: &Runtime,
     ledger: &SharedLedger,
 ) -> Option<String> {
-    let shown = ledger.borrow().shown.clone();
+    let disclosures = ledger.borrow().disclosures.clone();
     let snapshot = runtime.snapshot().await.ok()?;
-    for (command_id, patients) in shown {
+    for (command_id, patients) in disclosures {
         for patient in patients {
             let entries = trail::of_entity(&*snapshot, &patient, RECORDS_MAX).await.ok()?;
-            let told = entries.iter().filter(|entry| entry.record.command_id == command_id);
-            let times = told.count();
+            let named = entries.iter().filter(|entry| entry.record.command_id == command_id);
+            let times = named.count();
             if times != 1 {
                 return Some(format!(
                     "the audit trail of {patient:?} contains {command_id} {times} times"
@@ -366,26 +366,26 @@ fn envelope(
 async fn attempt(
     runtime: &Runtime,
     context: &HostContext,
-    told: NamedRequest,
+    named: NamedRequest,
     (queue, ledger, _): ClientContext<'_>,
 ) {
     let now = || context.time.outside_micros();
     let at = ledger.borrow().operations.len();
     ledger.borrow_mut().operations.push(Operation {
-        client: ClientId(told.client),
-        source: told.source.clone(),
-        command_id: told.command_id.clone(),
-        entity: told.ask.patient.clone(),
+        client: ClientId(named.client),
+        source: named.source.clone(),
+        command_id: named.command_id.clone(),
+        entity: named.ask.patient.clone(),
         others: Vec::new(),
-        kind: told.ask.kind.clone(),
-        order: told.order,
+        kind: named.ask.kind.clone(),
+        order: named.order,
         invoked_at: context.time.step_began_micros(),
         completed_at: None,
         outcome: Outcome::Unknown,
     });
     queue.borrow_mut().open.entry(context.host).or_default().push(at);
-    let is_change = told.ask.kind != OperationKind::Read;
-    let envelope = envelope(runtime, &told.ask, (&told.source, &told.command_id));
+    let is_change = named.ask.kind != OperationKind::Read;
+    let envelope = envelope(runtime, &named.ask, (&named.source, &named.command_id));
     let attachments = Attachments { once: is_change, ..Attachments::default() };
     let submitted = runtime.submit::<Patient>(envelope, attachments).await;
     let mut queue = queue.borrow_mut();
@@ -393,13 +393,13 @@ async fn attempt(
         open.retain(|one| *one != at);
     }
     if let Ok(Submitted::Done { reply, .. }) = &submitted {
-        queue.asker.remember_alerts(&told.ask.patient, reply);
+        queue.asker.remember_alerts(&named.ask.patient, reply);
     }
     let outcome = outcome(submitted);
     let is_final = matches!(outcome, Outcome::Done(_) | Outcome::Refused { is_judged: true, .. });
     // Occasionally a client repeats a request that already has a response.
     if is_change && (!is_final || context.rng.below(20) == 0) {
-        queue.unsure.push(NamedRequest { order: None, ..told });
+        queue.unsure.push(NamedRequest { order: None, ..named });
     }
     let mut ledger = ledger.borrow_mut();
     ledger.answered += u64::from(matches!(outcome, Outcome::Done(_)));

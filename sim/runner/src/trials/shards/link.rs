@@ -54,11 +54,11 @@ impl Forward for NodeLink {
             let patience = Duration::from_millis(CONNECT_MS);
             let connecting = tokio::time::timeout(patience, self.network.connect(&address));
             let Ok(Ok(mut stream)) = connecting.await else { return Err(ForwardError::Unreached) };
-            let asked = async {
+            let exchange = async {
                 write_frame(&mut stream, &call).await?;
                 read_frame(&mut stream).await
             };
-            let answer = tokio::time::timeout(Duration::from_millis(deadline_ms), asked).await;
+            let answer = tokio::time::timeout(Duration::from_millis(deadline_ms), exchange).await;
             answer.ok().and_then(Result::ok).ok_or(ForwardError::Lost)
         })
     }

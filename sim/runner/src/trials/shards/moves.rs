@@ -175,8 +175,8 @@ mod tests {
             let moves = ShardMoves::draw(Seed(seed), &[1, 2, 3], times);
             if let Some((_, ends)) = moves.halved {
                 let owners = moves.owners();
-                let is_told = |shard| owners[&ShardId(shard)].iter().any(|(at, _)| *at == ends);
-                assert!((0..SHARDS.0).all(is_told), "nobody is told to have whole shards again");
+                let is_assigned = |shard| owners[&ShardId(shard)].iter().any(|(at, _)| *at == ends);
+                assert!((0..SHARDS.0).all(is_assigned), "a shard has no final owner");
             }
             moves.record_restart(2, 5_000_000);
             for now in (0..20_000_000).step_by(370_000) {

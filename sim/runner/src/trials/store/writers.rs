@@ -121,7 +121,9 @@ impl WriterModel {
         &mut self,
         place: usize,
         answers: &[Result<Committed, CommitError>],
-        (before, took_micros, now_micros): (Version, Option<u64>, u64),
+        before: Version,
+        took_micros: Option<u64>,
+        now_micros: u64,
     ) {
         let done = answers.iter().take_while(|answer| answer.is_ok()).count();
         let mut last = before;
@@ -271,12 +273,12 @@ pub(super) async fn watch_for_ever(
         let acknowledged = serial_of(place, &model.borrow().writers[place].rows);
         let Ok(snapshot) = store.begin().await else { continue };
         let Ok(seen) = all(&*snapshot, KeyRange::prefix(&prefix(place))).await else { continue };
-        let asked = row_key(place, context.rng.below(ROWS));
-        let Ok(alone) = snapshot.get(&asked).await else { continue };
+        let requested_key = row_key(place, context.rng.below(ROWS));
+        let Ok(alone) = snapshot.get(&requested_key).await else { continue };
         let serial = serial_of(place, &seen);
         let mut model = model.borrow_mut();
         model.seen = model.seen.max(snapshot.version());
-        if alone.as_deref() != seen.get(&asked).map(Vec::as_slice) {
+        if alone.as_deref() != seen.get(&requested_key).map(Vec::as_slice) {
             let found = format!("writer {place}: a point read disagrees with the range read");
             model.broken.push(found);
         }
@@ -334,8 +336,8 @@ async fn write(
     // The read's age is checked only if the store has not restarted in the meantime, because a
     // restarted store has no record of earlier reads.
     let is_same = starts == model.borrow().starts;
-    let times = (acknowledged, is_same.then(|| now.saturating_sub(begun)), now);
-    model.borrow_mut().apply_results(writer, &answers, times);
+    let took_micros = is_same.then(|| now.saturating_sub(begun));
+    model.borrow_mut().apply_results(writer, &answers, acknowledged, took_micros, now);
     match answers.into_iter().find_map(Result::err) {
         Some(CommitError::Stopped { reason }) => Err(ReadError::Stopped { reason }),
         Some(_) | None => Ok(()),
