@@ -44,7 +44,7 @@ def libraries(program):
     """What a program loads when it starts, the loader included."""
     listed = output("ldd", program)
     if "not found" in listed:
-        sys.exit(f"error: {program} needs a library that is not here:\n{listed}")
+        sys.exit(f"error: {program} needs a library that is not installed:\n{listed}")
     return [Path(path) for path in re.findall(r"(/\S+) \(0x", listed)]
 
 
@@ -152,10 +152,10 @@ def image(layer, name, version):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", type=Path, nargs="+", help="`medulla`, and others beside it")
-    parser.add_argument("--out", type=Path, required=True, help="the archive")
+    parser.add_argument("programs", type=Path, nargs="+", help="`medulla` and any other programs")
+    parser.add_argument("--out", type=Path, required=True, help="the output archive")
     parser.add_argument("--library", type=Path, action="append", default=[],
-                        help="one that is loaded later, such as libfdb_c.so")
+                        help="a library loaded at run time, such as libfdb_c.so")
     wanted = parser.parse_args()
     for file in [*wanted.programs, *wanted.library, AUTHORITIES]:
         if not file.is_file():

@@ -72,7 +72,7 @@ def main():
         if not wrong:
             break
         if time.monotonic() > deadline:
-            sys.exit("the lake is not what the node says:\n" + "\n".join(wrong))
+            sys.exit("the lake differs from the node:\n" + "\n".join(wrong))
         # The last batch may still be on its way.
         time.sleep(2)
     print("the lake agrees with the node")
