@@ -111,13 +111,13 @@ impl ShardLog {
             return self.record_finding(due, due, "the record cannot be read");
         };
         let (beside, record) = rest.split_at(64);
-        let (leaf_beside, chain_beside) = beside.split_at(32);
+        let (stored_leaf, stored_chain) = beside.split_at(32);
         let leaf = leaf(record);
         self.chain = digest(&[&[2], &self.chain, &leaf]);
         if self.suspect.is_none() {
-            if leaf != leaf_beside {
+            if leaf != stored_leaf {
                 self.suspect = Some((due, "the record or its stored hash was altered"));
-            } else if self.chain != chain_beside {
+            } else if self.chain != stored_chain {
                 self.suspect = Some((due, "the record does not continue the hash chain"));
             }
         }

@@ -161,10 +161,10 @@ async fn the_outbox_reaches_the_facility_exactly_once_once_1() {
 async fn a_node_that_has_just_opened_its_shards_delivers_at_once() {
     let world = World::new();
     let runtime = world.start().await;
-    let begun = tokio::time::Instant::now();
+    let started = tokio::time::Instant::now();
     submit(&runtime, &patient("p"), "m", admit("W1", "m")).await.unwrap();
     until(async || runtime.metrics().outbox_delivered.get() == 1).await;
-    assert!(begun.elapsed() < std::time::Duration::from_millis(200), "{:?}", begun.elapsed());
+    assert!(started.elapsed() < std::time::Duration::from_millis(200), "{:?}", started.elapsed());
 }
 
 #[tokio::test(start_paused = true)]

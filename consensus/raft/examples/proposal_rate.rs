@@ -112,9 +112,9 @@ async fn load(plane: &Plane, clients: usize) -> Result<Vec<u128>, Failure> {
         tasks.spawn(async move {
             let mut latencies = Vec::new();
             while now() < until {
-                let begun = now();
+                let started = now();
                 if plane.propose(&vec![7; COMMAND_BYTES]).await.is_ok() {
-                    latencies.push(begun.elapsed().as_micros());
+                    latencies.push(started.elapsed().as_micros());
                 }
             }
             latencies
@@ -174,9 +174,9 @@ async fn measure_failover(cluster: &mut Cluster, directory: &Path) -> Result<(),
         let survivor = cluster.planes[&survivor.ok_or("no survivor")?].clone();
         let old = cluster.planes.remove(&leader).ok_or("no leader")?;
         old.shutdown().await;
-        let begun = now();
+        let started = now();
         while survivor.propose(&vec![1; COMMAND_BYTES]).await.is_err() {}
-        times.push(begun.elapsed().as_millis());
+        times.push(started.elapsed().as_millis());
         let (plane, _) = start(directory, leader, &cluster.addresses[&leader]).await?;
         plane.read_linearizable(|_| ()).await?;
         cluster.planes.insert(leader, plane);
@@ -188,8 +188,8 @@ async fn measure_failover(cluster: &mut Cluster, directory: &Path) -> Result<(),
 
 async fn measure_reads(cluster: &Cluster) -> Result<(), Failure> {
     let leader = cluster.leader().await?;
-    let (begun, mut count) = (now(), 0_u64);
-    while begun.elapsed() < Duration::from_secs(2) {
+    let (started, mut count) = (now(), 0_u64);
+    while started.elapsed() < Duration::from_secs(2) {
         cluster.planes[&leader].read_linearizable(|counter| counter.0).await?;
         count += 1;
     }

@@ -155,7 +155,7 @@ fn build() -> Result<(BeginsAnywhere, StateMachine), SpawnError> {
     // The suite purges without taking a snapshot, so pretend that a snapshot covers every entry.
     let held = LogPosition { term: u64::MAX, leader: u64::MAX, index: u64::MAX };
     let snapshot = watch::Sender::new(Some(held)).subscribe();
-    let store = LogStore::new(log, (vote, ballot), snapshot, worker.clone(), stop.clone());
+    let store = LogStore::new(log, vote, ballot, snapshot, worker.clone(), stop.clone());
     let parts = StateMachineParts {
         machine: Arc::new(SharedMachine::new(Nothing)),
         file: SnapshotFile::new(disk, directory),

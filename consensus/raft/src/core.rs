@@ -200,8 +200,8 @@ impl Core {
     /// restarted leader continues to lead without knowing what it committed earlier, and would
     /// otherwise return an index that is too low.
     pub(crate) async fn read_index_here(&self, deadline: Instant) -> Option<Option<u64>> {
-        let asked = tokio::time::timeout_at(deadline, self.raft.get_read_log_id()).await;
-        let (read, _applied) = asked.ok()?.ok()?;
+        let response = tokio::time::timeout_at(deadline, self.raft.get_read_log_id()).await;
+        let (read, _applied) = response.ok()?.ok()?;
         Some(read.map(|id| id.index).max(self.metrics().last_log_index))
     }
 

@@ -80,7 +80,7 @@ fn durable_vote_survives_a_crash_during_the_next_vote() {
             disk.restart();
             let found = open_vote(&disk).unwrap();
             assert!(found == ballot(4) || found == ballot(5), "cut {cut} seed {seed}: {found:?}");
-            assert_eq!(open_vote(&disk), Ok(found), "it stays what it was read as");
+            assert_eq!(open_vote(&disk), Ok(found), "a second read returns the same vote");
         }
     }
 }
@@ -113,9 +113,9 @@ fn vote_read_after_a_failed_sync_is_made_durable() {
         file.write(ballot(8)).unwrap_err();
         disk.halt();
         disk.restart_process();
-        let shown = open_vote(&disk).unwrap();
+        let reopened = open_vote(&disk).unwrap();
         disk.cut_power();
         disk.restart();
-        assert_eq!(open_vote(&disk), Ok(shown), "seed {seed}");
+        assert_eq!(open_vote(&disk), Ok(reopened), "seed {seed}");
     }
 }

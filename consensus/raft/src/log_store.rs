@@ -44,7 +44,8 @@ pub(crate) struct LogStore {
 impl LogStore {
     pub(crate) fn new(
         log: Log,
-        (vote, ballot): (VoteFile, Ballot),
+        vote: VoteFile,
+        ballot: Ballot,
         snapshot: watch::Receiver<Option<LogPosition>>,
         worker: DiskWorker,
         stop: StopCell,
@@ -293,11 +294,11 @@ mod tests {
         let disk: Arc<dyn Disk> = Arc::new(fake);
         log::create(&disk, directory, 1).unwrap();
         VoteFile::create(disk.as_ref(), directory).unwrap();
-        let vote = VoteFile::open(disk.as_ref(), directory).unwrap();
+        let (vote, ballot) = VoteFile::open(disk.as_ref(), directory).unwrap();
         let log = Log::open(&disk, directory, 1, 16 << 10).unwrap();
         let (stored, snapshot) = watch::channel(None);
         let worker = DiskWorker::start("test", &Execution::Inline).unwrap();
-        let mut store = LogStore::new(log, vote, snapshot, worker, StopCell::new());
+        let mut store = LogStore::new(log, vote, ballot, snapshot, worker, StopCell::new());
         let [before, wanted] = [6, 7].map(|index| LogId { index, ..LogId::default() });
 
         stored.send_replace(Some(LogPosition::from(before)));

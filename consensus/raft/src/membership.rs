@@ -164,8 +164,8 @@ impl Core {
         deadline: Instant,
     ) -> Result<(), MembershipError> {
         // Leave half of the remaining time for the change itself.
-        let patience = deadline.saturating_duration_since(Instant::now()) / 2;
-        let until = Instant::now() + patience;
+        let remaining = deadline.saturating_duration_since(Instant::now()) / 2;
+        let until = Instant::now() + remaining;
         loop {
             let metrics = self.metrics();
             let Some((node, entries)) = first_lagging_voter(&metrics, voters) else {

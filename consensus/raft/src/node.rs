@@ -154,9 +154,15 @@ async fn assemble_parts(parts: NodeParts) -> Result<Assembly, StartError> {
         incarnation: storage.identity.incarnation,
     };
     let log_worker = DiskWorker::start("raft-log", &execution)?;
-    let (vote, snapshot) =
-        ((storage.vote, storage.ballot), storage.snapshot_file.watch_last_position());
-    let log = LogStore::new(storage.log, vote, snapshot, log_worker, stop.clone());
+    let snapshot = storage.snapshot_file.watch_last_position();
+    let log = LogStore::new(
+        storage.log,
+        storage.vote,
+        storage.ballot,
+        snapshot,
+        log_worker,
+        stop.clone(),
+    );
     let state_machine = StateMachine::open(
         state_machine::StateMachineParts {
             machine: Arc::clone(&machine),

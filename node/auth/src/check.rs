@@ -142,7 +142,7 @@ mod tests {
             let found = check(&text, &BTreeSet::new()).unwrap();
             let meant = found.iter().find(|one| one.text.contains(word) && one.line == line);
             assert_eq!(meant.map(|one| one.is_wrong), Some(is_wrong), "{text}\n{found:?}");
-            assert!(Policies::new(&text).is_ok(), "what is in force goes on: {text}");
+            assert!(Policies::new(&text).is_ok(), "active policies remain usable: {text}");
         }
         let own = permit("principal in Role::\"doctor\", action, resource", "true");
         assert_eq!(check(&own, &["doctor".to_owned()].into()), Ok(Vec::new()));

@@ -69,7 +69,11 @@ mod tests {
         for name in names {
             assert_eq!(words(claims, name), ["clinician", "auditor"], "{name}");
         }
-        assert_eq!(words(claims, "realm_access.roles.x"), ["other"], "the longest name counts");
+        assert_eq!(
+            words(claims, "realm_access.roles.x"),
+            ["other"],
+            "the longest name takes precedence"
+        );
         for none in ["", ".", "role", "realm_access.role", "roles.0", "realm_access..roles"] {
             assert_eq!(words(claims, none), Vec::<String>::new(), "{none:?}");
         }

@@ -75,7 +75,7 @@ pub fn desks() -> impl Iterator<Item = &'static str> {
 
 /// An error in parsing policies.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("policies: {}", self.shown())]
+#[error("policies: {}", self.describe())]
 pub struct PolicyError {
     /// The 1-based line number, or 0 if the position is unknown.
     pub line: usize,
@@ -95,7 +95,7 @@ impl PolicyError {
         Self { line: 0, column: 0, text: error.to_string() }
     }
 
-    fn shown(&self) -> String {
+    fn describe(&self) -> String {
         let Self { line, column, text } = self;
         if *line == 0 { text.clone() } else { format!("line {line}, column {column}: {text}") }
     }

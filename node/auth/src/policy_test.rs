@@ -145,10 +145,7 @@ fn replacing_policies_clears_cached_decisions() {
         })
     };
     assert!(allows());
-    assert!(
-        policies.replace("permit (").is_err() && allows(),
-        "what cannot be read changes nothing"
-    );
+    assert!(policies.replace("permit (").is_err() && allows(), "invalid policies change nothing");
     policies.replace("").unwrap();
     assert!(!allows() && policies.count() == 0);
 }

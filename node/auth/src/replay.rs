@@ -186,7 +186,7 @@ mod tests {
         assert_eq!((lost.action.as_str(), lost.resource.as_str()), ("read", "patient"));
         let open = replay(&now, &all, &directory(), past());
         assert_eq!(open.changes.len(), 1);
-        assert!(open.changes.keys().all(|change| change.gains), "what was denied elsewhere");
+        assert!(open.changes.keys().all(|change| change.gains), "requests denied by another check");
         assert_eq!(PastAccess::new("a", "", "X", "patient", "p", true), None);
     }
 }

@@ -326,8 +326,12 @@ impl Security {
     /// failed logins.
     pub fn log_in(&self, name: &str, password: &str, code: &str) -> Result<IssuedToken, Refusal> {
         let account = self.verify_credentials(name, password, code)?;
-        let user = (account.grant(&self.site.tenant), account.fhir_user());
-        self.issue_to_user(&account.name, user, self.now())
+        self.issue_to_user(
+            &account.name,
+            account.grant(&self.site.tenant),
+            account.fhir_user(),
+            self.now(),
+        )
     }
 
     fn is_locked_out(&self, name: &str, now: u64) -> bool {

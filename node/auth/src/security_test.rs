@@ -151,10 +151,7 @@ fn sessions_end_when_idle_too_old_or_revoked() {
     assert_eq!(site.security.check_still_valid(&issued.identity), Err(Refusal::Revoked));
     site.pass(90);
     let again = site.log_in().unwrap();
-    assert!(
-        site.security.authenticate_token(&again.token).is_ok(),
-        "who has the password may come back"
-    );
+    assert!(site.security.authenticate_token(&again.token).is_ok(), "the user can log in again");
     assert_eq!(site.security.check_still_valid(&issued.identity), Err(Refusal::Revoked));
     assert!(site.security.revoke(&again.identity.session));
     assert_eq!(site.security.authenticate_token(&again.token), Err(Refusal::Revoked));
@@ -168,7 +165,7 @@ fn revocation_is_retained_while_a_session_could_exist_lim_1() {
     assert!((1_000..2_000).contains(&count), "{count} are one row of the store");
     site.pass(SESSION_SECONDS_MAX + 2 * LEEWAY_SECONDS + 1);
     assert!(site.security.revoke("another"));
-    assert_eq!(site.security.revoked().len(), 1, "the others are over in any case");
+    assert_eq!(site.security.revoked().len(), 1, "the other sessions have already ended");
 }
 
 #[test]
@@ -203,7 +200,7 @@ fn provider_token_lasts_no_longer_than_a_session() {
     assert_eq!(token(Some(now - day), now + day), Err(Refusal::Expired));
     assert_eq!(token(Some(now + day), now + 2 * day), Err(Refusal::Token));
     assert_eq!(token(None, now + 60), Ok(now + 60));
-    assert_eq!(token(None, now + day), Err(Refusal::Token), "nobody knows how old it is");
+    assert_eq!(token(None, now + day), Err(Refusal::Token), "the token's age is unknown");
 }
 
 #[test]

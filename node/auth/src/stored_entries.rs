@@ -159,7 +159,7 @@ mod tests {
         let kept = kept("ada", entry);
         let changed = &file.with(&kept).account[0];
         assert!(changed.codes == fresh.codes && changed.password == fresh.password);
-        assert_eq!(changed.rights.roles, ["clinician"], "the file says what somebody may claim");
+        assert_eq!(changed.rights.roles, ["clinician"], "the file defines the permitted roles");
         assert!(Directory::default().with(&kept).account.is_empty());
     }
 

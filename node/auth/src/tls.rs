@@ -148,8 +148,8 @@ impl Listener for TlsListener {
                 Some(clients) => self.tls.config(clients).map_err(io::Error::other)?,
                 None => self.tls.web(),
             };
-            let patience = Duration::from_millis(HANDSHAKE_MS_MAX);
-            let stream = TlsStream::new(stream, TlsAcceptor::from(config), patience);
+            let handshake_timeout = Duration::from_millis(HANDSHAKE_MS_MAX);
+            let stream = TlsStream::new(stream, TlsAcceptor::from(config), handshake_timeout);
             Ok(Box::new(stream) as BoxedStream)
         })
     }

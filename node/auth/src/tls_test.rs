@@ -160,7 +160,7 @@ async fn downgrade_to_tls_1_1_is_rejected() {
             answer
         };
         let (served, answer) = tokio::join!(serve_one(listener), greeting);
-        assert!(served.0.is_err(), "nobody finished a handshake");
+        assert!(served.0.is_err(), "no handshake completed");
         // Expect either a fatal protocol_version alert (70) or the ServerHello.
         assert_eq!([answer[0], answer[5], answer[6]], wanted, "TLS 1.{minor}: {answer:?}");
     }

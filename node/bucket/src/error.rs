@@ -109,14 +109,14 @@ mod tests {
 
     #[test]
     fn only_the_status_and_code_of_a_response_are_reported() {
-        let told = |body: &str| {
+        let parse_body = |body: &str| {
             let source = format!("status code: 403 Forbidden: {body}").into();
             BucketError::from(object_store::Error::Generic { store: "S3", source }).to_string()
         };
         let body = "<Error><Code>AccessDenied</Code><AWSAccessKeyId>canary</AWSAccessKeyId>";
-        assert!(told(body).contains("(403 Forbidden, AccessDenied)"), "{}", told(body));
+        assert!(parse_body(body).contains("(403 Forbidden, AccessDenied)"), "{}", parse_body(body));
         for body in [body, "<Code>canary canary</Code>", "canary"] {
-            assert!(!told(body).contains("canary"), "{}", told(body));
+            assert!(!parse_body(body).contains("canary"), "{}", parse_body(body));
         }
     }
 }

@@ -66,9 +66,9 @@ fn evict_on_failure<T>(
 pub(crate) async fn observe(
     link: Rc<Link>,
     session: session::Client,
-    asked: Arc<(String, NewObservation)>,
+    arguments: Arc<(String, NewObservation)>,
 ) -> Result<Receipt, ClientError> {
-    let (key, observation) = &*asked;
+    let (key, observation) = &*arguments;
     let command_id = observation.command_id.as_deref().unwrap_or_default();
     let mut request = link.patient(&session, key).observe_request();
     let mut params = request.get();
@@ -208,9 +208,9 @@ pub(crate) async fn query(
 pub(crate) async fn explain(
     link: Rc<Link>,
     session: session::Client,
-    asked: Arc<(String, String)>,
+    arguments: Arc<(String, String)>,
 ) -> Result<Vec<Explained>, ClientError> {
-    let (key, model) = &*asked;
+    let (key, model) = &*arguments;
     let mut request = link.patient(&session, key).explain_request();
     request.get().set_model(&model[..]);
     let answer = evict_on_failure(&link, key, request.send().promise.await)?;
@@ -220,9 +220,9 @@ pub(crate) async fn explain(
 pub(crate) async fn timeline(
     link: Rc<Link>,
     session: session::Client,
-    asked: Arc<(String, u32, Vec<u8>)>,
+    arguments: Arc<(String, u32, Vec<u8>)>,
 ) -> Result<TimelinePage, ClientError> {
-    let (key, limit, cursor) = &*asked;
+    let (key, limit, cursor) = &*arguments;
     let mut request = link.patient(&session, key).timeline_request();
     let mut params = request.get();
     params.set_limit(*limit);
@@ -256,9 +256,9 @@ pub(crate) async fn census(
 
 pub(crate) async fn acknowledge(
     session: session::Client,
-    asked: Arc<(String, String, String)>,
+    arguments: Arc<(String, String, String)>,
 ) -> Result<Option<AlertSummary>, ClientError> {
-    let (patient, alert, command_id) = &*asked;
+    let (patient, alert, command_id) = &*arguments;
     let alerts = session.alerts_request().send().pipeline.get_alerts();
     let mut request = alerts.acknowledge_request();
     let mut params = request.get();

@@ -157,9 +157,9 @@ impl Client {
         mut observation: NewObservation,
     ) -> Result<Receipt, ClientError> {
         self.assign_command_id(&mut observation);
-        let asked = Arc::new((patient.to_owned(), observation));
+        let arguments = Arc::new((patient.to_owned(), observation));
         self.call_patient(patient, move |link, session| {
-            calls::observe(link, session, Arc::clone(&asked))
+            calls::observe(link, session, Arc::clone(&arguments))
         })
         .await
     }
@@ -185,9 +185,9 @@ impl Client {
     /// # Errors
     /// Returns [`ClientError`] if the call fails.
     pub async fn read(&self, patient: &str) -> Result<LiveState, ClientError> {
-        let asked: Arc<str> = patient.into();
+        let arguments: Arc<str> = patient.into();
         self.call_patient(patient, move |link, session| {
-            calls::read(link, session, Arc::clone(&asked))
+            calls::read(link, session, Arc::clone(&arguments))
         })
         .await
     }
@@ -240,9 +240,9 @@ impl Client {
         patient: &str,
         model: Option<&str>,
     ) -> Result<Vec<Explained>, ClientError> {
-        let asked = Arc::new((patient.to_owned(), model.unwrap_or_default().to_owned()));
+        let arguments = Arc::new((patient.to_owned(), model.unwrap_or_default().to_owned()));
         self.call_patient(patient, move |link, session| {
-            calls::explain(link, session, Arc::clone(&asked))
+            calls::explain(link, session, Arc::clone(&arguments))
         })
         .await
     }
@@ -257,9 +257,9 @@ impl Client {
         limit: u32,
         cursor: Option<Vec<u8>>,
     ) -> Result<TimelinePage, ClientError> {
-        let asked = Arc::new((patient.to_owned(), limit, cursor.unwrap_or_default()));
+        let arguments = Arc::new((patient.to_owned(), limit, cursor.unwrap_or_default()));
         self.call_patient(patient, move |link, session| {
-            calls::timeline(link, session, Arc::clone(&asked))
+            calls::timeline(link, session, Arc::clone(&arguments))
         })
         .await
     }
@@ -285,8 +285,8 @@ impl Client {
     ) -> Result<Option<AlertSummary>, ClientError> {
         let count = self.shared.named.fetch_add(1, Ordering::Relaxed);
         let command_id = format!("{:016x}-{count:x}", self.shared.nonce);
-        let asked = Arc::new((patient.to_owned(), alert.to_owned(), command_id));
-        self.call(move |_, session| calls::acknowledge(session, Arc::clone(&asked))).await
+        let arguments = Arc::new((patient.to_owned(), alert.to_owned(), command_id));
+        self.call(move |_, session| calls::acknowledge(session, Arc::clone(&arguments))).await
     }
 
     /// Returns the status and metrics of the connected node.

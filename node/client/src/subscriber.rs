@@ -51,11 +51,11 @@ impl alert_subscriber::Server for Subscriber {
         let _turn = self.0.turn.lock().await;
         // Wait for buffer space before returning. Returning acknowledges the push, so a full buffer
         // applies backpressure to the server.
-        let room = self.0.pushes.reserve().await;
-        let room = room
+        let permit = self.0.pushes.reserve().await;
+        let permit = permit
             .map_err(|_| capnp::Error::disconnected("the alert stream was dropped".to_owned()))?;
         self.0.position.replace(Some(position));
-        room.send(Ok(items));
+        permit.send(Ok(items));
         Ok(())
     }
 
@@ -119,12 +119,15 @@ async fn start_subscription(
     link: &Link,
     shared: &Rc<Shared>,
 ) -> Result<subscription::Client, ClientError> {
-    let begun = request_subscription(link, shared).await;
-    if begun.as_ref().err().is_some_and(|error| error.is_session_error() || error.is_login_error())
+    let started = request_subscription(link, shared).await;
+    if started
+        .as_ref()
+        .err()
+        .is_some_and(|error| error.is_session_error() || error.is_login_error())
     {
         link.log_out();
     }
-    begun
+    started
 }
 
 async fn request_subscription(
@@ -205,8 +208,8 @@ async fn wait_until_unresponsive(subscription: &subscription::Client) {
     let limit = Duration::from_millis(SILENCE_MS_MAX);
     loop {
         tokio::time::sleep(limit).await;
-        let asked = subscription.position_request().send().promise;
-        if tokio::time::timeout(limit, asked).await.is_err() {
+        let probe = subscription.position_request().send().promise;
+        if tokio::time::timeout(limit, probe).await.is_err() {
             return;
         }
     }

@@ -292,15 +292,15 @@ impl Link {
         let gateway: gateway::Client = system.bootstrap(rpc_twoparty_capnp::Side::Server);
         let mut login = gateway.login_request();
         let mut params = login.get();
-        let shown = params.reborrow().init_credentials();
+        let wire_credentials = params.reborrow().init_credentials();
         match &self.credentials {
             Credentials::Unproven(name) => {
-                let mut development = shown.init_development();
+                let mut development = wire_credentials.init_development();
                 development.set_principal(&name[..]);
                 development.set_purpose(&self.purpose[..]);
             }
             Credentials::Bearer(source) => {
-                let mut bearer = shown.init_bearer();
+                let mut bearer = wire_credentials.init_bearer();
                 bearer.set_token(&source.token()[..]);
                 bearer.set_purpose(&self.purpose[..]);
             }

@@ -113,9 +113,9 @@ fn references_within_a_bundle_still_resolve() {
     let entry = [json!({ "fullUrl": "urn:uuid:1", "resource": patient() })];
     let bundle = json!({ "resourceType": "Bundle", "entry":
         entry.into_iter().chain([json!({ "resource": observation })]).collect::<Vec<_>>() });
-    let shown = export(Mode::SafeHarbor).resource(&bundle).unwrap();
-    let id = shown.pointer("/entry/0/resource/id").and_then(Value::as_str).unwrap();
-    let subject = shown.pointer("/entry/1/resource/subject/reference").unwrap();
+    let exported = export(Mode::SafeHarbor).resource(&bundle).unwrap();
+    let id = exported.pointer("/entry/0/resource/id").and_then(Value::as_str).unwrap();
+    let subject = exported.pointer("/entry/1/resource/subject/reference").unwrap();
     assert_eq!(*subject, json!(format!("Patient/{id}")));
 }
 
@@ -125,9 +125,9 @@ fn very_old_dates_are_removed_and_sampled_data_is_kept() {
     let mut observation = observation();
     observation["effectiveDateTime"] = json!("1931-02-03");
     observation["valueSampledData"] = json!({ "dimensions": 1, "data": "1 2 3" });
-    let shown = export.resource(&observation).unwrap();
-    assert_eq!(shown.get("effectiveDateTime"), None);
-    assert_eq!(shown["valueSampledData"]["data"], "1 2 3");
+    let exported = export.resource(&observation).unwrap();
+    assert_eq!(exported.get("effectiveDateTime"), None);
+    assert_eq!(exported["valueSampledData"]["data"], "1 2 3");
 }
 
 #[test]
@@ -145,17 +145,21 @@ fn small_areas_and_ages_over_89_are_suppressed() {
         ("94110", "941"),
         ("9", "000"),
     ];
-    for (code, shown) in codes {
+    for (code, exported) in codes {
         let mut patient = patient();
         patient["address"][0]["postalCode"] = json!(code);
-        assert_eq!(export.resource(&patient).unwrap()["address"][0]["postalCode"], shown, "{code}");
+        assert_eq!(
+            export.resource(&patient).unwrap()["address"][0]["postalCode"],
+            exported,
+            "{code}"
+        );
     }
-    for (born, shown) in
+    for (born, exported) in
         [("1936-12-19", Value::Null), ("1937-01-01", json!("1937")), ("x", Value::Null)]
     {
         let mut patient = patient();
         patient["birthDate"] = json!(born);
-        assert_eq!(export.resource(&patient).unwrap()["birthDate"], shown, "{born}");
+        assert_eq!(export.resource(&patient).unwrap()["birthDate"], exported, "{born}");
     }
 }
 
@@ -165,8 +169,8 @@ fn an_age_over_89_is_also_removed_from_quantities() {
     for (age, stays) in [(89, true), (90, false)] {
         let mut observation = observation();
         observation["valueQuantity"] = json!({ "value": age, "code": "a", "unit": "years" });
-        let shown = export.resource(&observation).unwrap();
-        assert_eq!(shown.get("valueQuantity").is_some(), stays, "{age}");
+        let exported = export.resource(&observation).unwrap();
+        assert_eq!(exported.get("valueQuantity").is_some(), stays, "{age}");
     }
 }
 
@@ -176,9 +180,9 @@ fn shifted_dates_keep_their_intervals_and_are_labelled() {
     let mut later = observation();
     later["effectiveDateTime"] = json!("2026-05-06T08:00:00Z");
     let days = [observation(), later].map(|one| {
-        let shown = export.resource(&one).unwrap();
-        assert_eq!(shown["meta"]["security"][0]["code"], "PSEUDED");
-        shown["effectiveDateTime"].as_str().unwrap()[..10].parse::<NaiveDate>().unwrap()
+        let exported = export.resource(&one).unwrap();
+        assert_eq!(exported["meta"]["security"][0]["code"], "PSEUDED");
+        exported["effectiveDateTime"].as_str().unwrap()[..10].parse::<NaiveDate>().unwrap()
     });
     assert_eq!((days[1] - days[0]).num_days(), 2);
     assert!(days[0] < NaiveDate::from_ymd_opt(2026, 5, 4).unwrap());

@@ -39,7 +39,7 @@ fn draft(
 
 /// A summary of the data that a query read.
 pub(crate) struct QuerySummary<'a> {
-    pub(crate) shown: &'a str,
+    pub(crate) redacted: &'a str,
     pub(crate) matched: u64,
     pub(crate) scanned: u64,
     pub(crate) returned: usize,
@@ -53,14 +53,14 @@ pub(crate) async fn record_success(
     asker: &QueryCaller,
     seen: &QuerySummary<'_>,
 ) -> Result<(), QueryError> {
-    let QuerySummary { shown, matched, scanned, returned, entities } = seen;
+    let QuerySummary { redacted, matched, scanned, returned, entities } = seen;
     let operation =
-        format!("{OPERATION} {shown} [matched {matched} of {scanned}, returned {returned}]");
+        format!("{OPERATION} {redacted} [matched {matched} of {scanned}, returned {returned}]");
     let draft = draft(runtime, tenant, asker, operation, AuditOutcome::Done);
     let Some(view) = &asker.view else {
         return Ok(runtime.record_touching(draft, entities).await?);
     };
-    let look = view.begin_access(&draft.entity, shown).await;
+    let look = view.begin_access(&draft.entity, redacted).await;
     let unseen = view.unseen(entities);
     if !look.is_recorded() || !unseen.is_empty() {
         runtime.record_touching(draft, &unseen).await?;

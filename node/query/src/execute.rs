@@ -67,13 +67,13 @@ pub async fn run(
     asker: &QueryCaller,
     limits: QueryLimits,
 ) -> Result<QueryAnswer, QueryError> {
-    let shown = query.redacted_text();
+    let redacted = query.redacted_text();
     // Every query counts as access to clinical data, even if it returns none, so deny a purpose of
     // use that withholds clinical data.
     let is_needless =
         purpose::WithheldData::of(&asker.purpose) == Some(purpose::WithheldData::Findings);
     if is_needless || purpose::check(&asker.purpose).is_err() {
-        return Err(refuse(runtime, tenant, asker, shown, QueryError::PurposeRefused).await);
+        return Err(refuse(runtime, tenant, asker, redacted, QueryError::PurposeRefused).await);
     }
     let _room = QUERY_PERMITS.try_acquire().map_err(|_| QueryError::overloaded())?;
     let limits = limits.bounded();
@@ -82,10 +82,10 @@ pub async fn run(
         tokio::time::timeout(deadline, execute_scan(runtime, tenant, query, asker, limits)).await;
     let (answer, disclosed) = match looked.unwrap_or(Err(QueryError::TooLong)) {
         Ok(answer) => answer,
-        Err(error) => return Err(refuse(runtime, tenant, asker, shown, error).await),
+        Err(error) => return Err(refuse(runtime, tenant, asker, redacted, error).await),
     };
     let seen = QuerySummary {
-        shown,
+        redacted,
         matched: answer.matched,
         scanned: answer.scanned,
         returned: answer.rows.len(),
@@ -113,18 +113,18 @@ async fn execute_scan(
     let snapshot = runtime.snapshot().await?;
     let version = snapshot.version();
     let complete = live::is_complete(&*snapshot).await?;
-    let begun_at = runtime.now();
-    let moment = moment(begun_at);
+    let started_at = runtime.now();
+    let moment = moment(started_at);
     let keys = RowKeys::new(tenant, plan.kind);
     let scan = Scan {
         snapshot,
         query: query.clone(),
         limits,
         moment,
-        begun_at,
+        started_at,
         keys: keys.clone(),
         tenant: tenant.clone(),
-        judge: (runtime.clone(), asker.clone()),
+        access_context: (runtime.clone(), asker.clone()),
         reach,
     };
     let found = scan.run().await?;

@@ -43,7 +43,7 @@ pub(crate) struct QueryPlan {
     /// Whether the query may read the `patient` column of devices. If not, that column is withheld.
     pub(crate) reads_wearers: bool,
     /// The text without literals.
-    pub(crate) shown: String,
+    pub(crate) redacted: String,
 }
 
 /// An output column and its expression.
@@ -74,7 +74,7 @@ impl Query {
     /// Returns the query text without literals, as recorded in the audit log.
     #[must_use]
     pub fn redacted_text(&self) -> &str {
-        &self.plan.shown
+        &self.plan.redacted
     }
 
     /// Returns the kind of entity that is queried.
@@ -128,10 +128,20 @@ fn plan(clauses: Clauses, text: &str) -> Result<QueryPlan, QueryError> {
     };
     let limit = limit(clauses.limit.as_ref(), source)?;
     bounded(outputs.len(), OUTPUTS_MAX, "columns")?;
-    let shown = text::without_literals(text);
+    let redacted = text::without_literals(text);
     let reads_wearers =
         kind == EntityKind::Device && (clauses.items.is_none() || mentions_wearer(text));
-    Ok(QueryPlan { kind, filter, grouping, having, outputs, orders, limit, reads_wearers, shown })
+    Ok(QueryPlan {
+        kind,
+        filter,
+        grouping,
+        having,
+        outputs,
+        orders,
+        limit,
+        reads_wearers,
+        redacted,
+    })
 }
 
 /// Returns whether any word of the query names the `patient` column of devices.

@@ -26,10 +26,10 @@ pub enum QueryScope {
 impl QueryScope {
     /// Determines the caller's scope from the policies.
     #[must_use]
-    pub fn of(runtime: &Runtime, tenant: &TenantId, asking: AccessRequest<'_>) -> Self {
+    pub fn of(runtime: &Runtime, tenant: &TenantId, request: AccessRequest<'_>) -> Self {
         let may_read = |desk: &str| {
             let entity = EntityId::new(tenant.clone(), EntityKind::Facility, desk);
-            runtime.is_allowed(asking, AuditAction::Read, &entity, desk)
+            runtime.is_allowed(request, AuditAction::Read, &entity, desk)
         };
         if may_read("query") {
             Self::All
@@ -74,8 +74,9 @@ impl FacilityCache {
     pub(crate) fn may_see(
         &mut self,
         runtime: &Runtime,
-        asking: AccessRequest<'_>,
-        (entity, place): (&EntityId, &[u8]),
+        request: AccessRequest<'_>,
+        entity: &EntityId,
+        place: &[u8],
     ) -> bool {
         if let Some(known) = self.0.get(place) {
             return *known;
@@ -83,8 +84,8 @@ impl FacilityCache {
         let name = String::from_utf8_lossy(place).into_owned();
         let is_nowhere = name.is_empty();
         let facilities = if is_nowhere { Vec::new() } else { vec![name] };
-        let may_see = (!is_nowhere || asking.is_emergency())
-            && runtime.may_query(asking, entity, Facts { facilities, ..Facts::default() });
+        let may_see = (!is_nowhere || request.is_emergency())
+            && runtime.may_query(request, entity, Facts { facilities, ..Facts::default() });
         self.0.insert(place.to_vec(), may_see);
         may_see
     }

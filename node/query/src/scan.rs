@@ -36,11 +36,11 @@ pub(crate) struct Scan {
     pub(crate) limits: QueryLimits,
     pub(crate) moment: QueryTime,
     /// The time at which the scan started.
-    pub(crate) begun_at: Timestamp,
+    pub(crate) started_at: Timestamp,
     pub(crate) keys: RowKeys,
     pub(crate) tenant: TenantId,
     /// The runtime, which evaluates patient consents, and the caller.
-    pub(crate) judge: (Runtime, QueryCaller),
+    pub(crate) access_context: (Runtime, QueryCaller),
     pub(crate) reach: QueryScope,
 }
 
@@ -87,7 +87,7 @@ impl Scan {
             query = current.after(&page);
             // Yield so that commands take priority. A page is about a millisecond of work.
             pages += 1;
-            let waited_ms = self.judge.0.now().micros_since(self.begun_at) / 1_000;
+            let waited_ms = self.access_context.0.now().micros_since(self.started_at) / 1_000;
             if pages >= pages_per_yield(waited_ms) {
                 pages = 0;
                 tokio::task::yield_now().await;
@@ -103,9 +103,9 @@ impl Scan {
         }
         let row = LiveRow::open(value);
         let place = row.as_ref().and_then(|row| row.text(slot::FACILITY)).unwrap_or_default();
-        let (runtime, asker) = &self.judge;
+        let (runtime, asker) = &self.access_context;
         let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, "");
-        places.may_see(runtime, asker.access_request(), (&patient, place))
+        places.may_see(runtime, asker.access_request(), &patient, place)
     }
 
     /// Returns the row as the caller may see it. The patient's record is loaded only for the few
@@ -122,7 +122,7 @@ impl Scan {
         let key = self.keys.entity_key(key).map_err(damaged)?;
         let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, &key);
         let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
-        let (runtime, asker) = &self.judge;
+        let (runtime, asker) = &self.access_context;
         let row = || actors_patient::live::row_of_merge(&state).map_or(value.into(), Cow::Owned);
         Ok(runtime.has_consent::<Patient>(asker.access_request(), &patient, &state).then(row))
     }
@@ -158,17 +158,21 @@ impl Scan {
             return Ok(Some(key));
         }
         let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
-        let (runtime, asker) = &self.judge;
+        let (runtime, asker) = &self.access_context;
         Ok(runtime.has_consent::<Patient>(asker.access_request(), &patient, &state).then_some(key))
     }
 
     async fn facilities(self) -> Result<ScanResult, QueryError> {
         let mut found = ScanResult::new(self.plan(), self.limits);
-        let (mut places, (runtime, asker)) = (FacilityCache::default(), &self.judge);
+        let (mut places, (runtime, asker)) = (FacilityCache::default(), &self.access_context);
         for facility in facilities::list_facilities(&*self.snapshot, &self.tenant).await? {
-            let what = (&facility, facility.key().as_bytes());
             if self.reach != QueryScope::All
-                && !places.may_see(runtime, asker.access_request(), what)
+                && !places.may_see(
+                    runtime,
+                    asker.access_request(),
+                    &facility,
+                    facility.key().as_bytes(),
+                )
             {
                 continue;
             }

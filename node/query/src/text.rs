@@ -185,7 +185,7 @@ pub(crate) fn without_literals(text: &str) -> String {
     let Ok(tokens) = Tokenizer::new(&QueryDialect, text).tokenize() else {
         return "?".to_owned();
     };
-    let mut shown = String::new();
+    let mut redacted = String::new();
     for token in &tokens {
         let piece = match token {
             Token::Whitespace(_) => " ".to_owned(),
@@ -198,15 +198,15 @@ pub(crate) fn without_literals(text: &str) -> String {
                 if is_plain { punctuation } else { "?".to_owned() }
             }
         };
-        if shown.len() + piece.len() > AUDIT_TEXT_BYTES_MAX {
-            shown.push_str("...");
+        if redacted.len() + piece.len() > AUDIT_TEXT_BYTES_MAX {
+            redacted.push_str("...");
             break;
         }
-        if piece != " " || !shown.ends_with(' ') {
-            shown.push_str(&piece);
+        if piece != " " || !redacted.ends_with(' ') {
+            redacted.push_str(&piece);
         }
     }
-    shown.trim().to_owned()
+    redacted.trim().to_owned()
 }
 
 fn known_word(word: &Word) -> String {

@@ -153,12 +153,12 @@ async fn round(
             let request = vec![7; bytes];
             let mut latencies = Vec::new();
             loop {
-                let begun = clock.monotonic_micros();
-                if begun >= end {
+                let started = clock.monotonic_micros();
+                if started >= end {
                     return latencies;
                 }
                 network.call(TWO, &request, Duration::from_secs(10)).await.unwrap();
-                latencies.push(clock.monotonic_micros() - begun);
+                latencies.push(clock.monotonic_micros() - started);
             }
         })
     });

@@ -204,12 +204,12 @@ impl AccessRights {
     /// the allowed subset of `usual`.
     pub(crate) fn resolve_fields(
         &self,
-        asked: Option<Fields>,
+        requested: Option<Fields>,
         usual: Fields,
     ) -> Result<Fields, Failure> {
-        match asked {
+        match requested {
             None => Ok(Fields(usual.0 & self.fields.0)),
-            Some(asked) if asked.within(self.fields) => Ok(asked),
+            Some(requested) if requested.within(self.fields) => Ok(requested),
             Some(_) => {
                 let reason = "the capability does not allow reading all of these fields";
                 Err(Failure::new(ErrorCode::CapabilityRefused, reason))
@@ -231,14 +231,14 @@ impl AccessRights {
     /// Returns `MED-AUTH-005` if the request includes a right that this capability does not have.
     pub(crate) fn restrict(
         &self,
-        asked: wire::restrictions::Reader<'_>,
+        requested: wire::restrictions::Reader<'_>,
     ) -> Result<(Self, Revocation), Failure> {
         let (mut weaker, revocation) = self.derive();
-        weaker.is_read_only |= asked.get_read_only();
-        if let Some(fields) = Fields::read(asked.get_fields()?)? {
+        weaker.is_read_only |= requested.get_read_only();
+        if let Some(fields) = Fields::read(requested.get_fields()?)? {
             weaker.fields = self.resolve_fields(Some(fields), Fields::ALL)?;
         }
-        let purpose = asked.get_purpose()?.to_str()?;
+        let purpose = requested.get_purpose()?.to_str()?;
         if !purpose.is_empty() {
             if !self.purposes.iter().any(|granted| granted == purpose) {
                 let reason = "the purpose of use was not granted";
@@ -248,9 +248,9 @@ impl AccessRights {
             weaker.caller = Rc::new(caller);
             weaker.purposes = Rc::new([purpose.to_owned()]);
         }
-        if asked.get_expires_in_ms() > 0 {
+        if requested.get_expires_in_ms() > 0 {
             let expires_at =
-                Instant::now().checked_add(Duration::from_millis(asked.get_expires_in_ms()));
+                Instant::now().checked_add(Duration::from_millis(requested.get_expires_in_ms()));
             weaker.expires_at = match (self.expires_at, expires_at) {
                 (Some(one), Some(other)) => Some(one.min(other)),
                 (one, other) => one.or(other),

@@ -76,11 +76,11 @@ impl admin::Server for AdminServer {
         let shards = service.with_deadline(0, shards(service)).await?;
         let mut list = results.get().init_shards(to_wire::count(shards.len()));
         for (place, stored) in (0..).zip(&shards) {
-            let mut shown = list.reborrow().get(place);
-            shown.set_shard(stored.shard);
-            shown.set_epoch(stored.epoch.0);
-            shown.set_owner(stored.owner.as_deref().unwrap_or_default());
-            shown.set_audit_records(stored.audit_records);
+            let mut output = list.reborrow().get(place);
+            output.set_shard(stored.shard);
+            output.set_epoch(stored.epoch.0);
+            output.set_owner(stored.owner.as_deref().unwrap_or_default());
+            output.set_audit_records(stored.audit_records);
         }
         Ok(())
     }
@@ -111,9 +111,9 @@ impl admin::Server for AdminServer {
         all.extend(service.counters.snapshot());
         let mut metrics = results.get().init_metrics(to_wire::count(all.len()));
         for (place, (name, value)) in (0..).zip(&all) {
-            let mut shown = metrics.reborrow().get(place);
-            shown.set_name(&name[..]);
-            shown.set_value(*value);
+            let mut output = metrics.reborrow().get(place);
+            output.set_name(&name[..]);
+            output.set_value(*value);
         }
         Ok(())
     }

@@ -51,7 +51,9 @@ impl AlertsServer {
     /// response is no longer available.
     async fn respond_to_alert(
         &self,
-        (patient, alert, command_id): (Text<'_>, Text<'_>, Text<'_>),
+        patient: Text<'_>,
+        alert: Text<'_>,
+        command_id: Text<'_>,
         verb: &str,
         command: fn(AlertId) -> Command,
     ) -> Result<Option<Alert>, Failure> {
@@ -89,8 +91,8 @@ impl AlertsServer {
             let attachments = Attachments { once, urgency, ..Attachments::default() };
             Ok(gateway.runtime.submit::<Patient>(envelope, attachments).await?)
         };
-        let whom = self.connection.patient_ref(patient);
-        let outcome = whom.with_patient(service, (caller, AuditAction::Update), work).await?;
+        let patient_ref = self.connection.patient_ref(patient);
+        let outcome = patient_ref.with_patient(service, caller, AuditAction::Update, work).await?;
         match outcome.into_reply() {
             Some(Reply::Alerts(alerts)) => Ok(alerts.into_iter().next()),
             Some(_) => Err(Failure::unexpected()),
@@ -185,9 +187,9 @@ impl alerts::Server for AlertsServer {
         let mut results = results.get();
         results.set_position(&listed.position.to_bytes());
         results.set_next(&listed.next);
-        let mut shown = results.init_alerts(to_wire::count(listed.alerts.len()));
+        let mut output = results.init_alerts(to_wire::count(listed.alerts.len()));
         for (place, (patient, alert)) in (0..).zip(&listed.alerts) {
-            let mut one = shown.reborrow().get(place);
+            let mut one = output.reborrow().get(place);
             one.set_patient(patient.key());
             to_wire::alert(one.init_alert(), alert);
         }
@@ -200,9 +202,14 @@ impl alerts::Server for AlertsServer {
         mut results: alerts::AcknowledgeResults,
     ) -> Result<(), capnp::Error> {
         let params = params.get()?;
-        let named = (params.get_patient(), params.get_alert(), params.get_command_id());
         let changed = self
-            .respond_to_alert(named, "acknowledge", |alert| Command::AcknowledgeAlert { alert })
+            .respond_to_alert(
+                params.get_patient(),
+                params.get_alert(),
+                params.get_command_id(),
+                "acknowledge",
+                |alert| Command::AcknowledgeAlert { alert },
+            )
             .await?;
         let mut results = results.get();
         results.set_repeated(changed.is_none());
@@ -218,9 +225,14 @@ impl alerts::Server for AlertsServer {
         mut results: alerts::ResolveResults,
     ) -> Result<(), capnp::Error> {
         let params = params.get()?;
-        let named = (params.get_patient(), params.get_alert(), params.get_command_id());
         let changed = self
-            .respond_to_alert(named, "resolve", |alert| Command::ResolveAlert { alert })
+            .respond_to_alert(
+                params.get_patient(),
+                params.get_alert(),
+                params.get_command_id(),
+                "resolve",
+                |alert| Command::ResolveAlert { alert },
+            )
             .await?;
         let mut results = results.get();
         results.set_repeated(changed.is_none());
@@ -255,8 +267,8 @@ impl alerts::Server for AlertsServer {
             AlertSource::open(Arc::clone(service), caller.clone(), filter, start).await
         };
         let source = service.with_deadline(0, open).await?;
-        let access = (self.access.clone(), NEED);
-        let handle = subscribe::start(permit, access, source, params.get_subscriber()?);
+        let handle =
+            subscribe::start(permit, self.access.clone(), NEED, source, params.get_subscriber()?);
         results.get().set_subscription(handle);
         Ok(())
     }

@@ -94,7 +94,7 @@ pub struct DevelopmentAuthenticator;
 
 impl Authenticator for DevelopmentAuthenticator {
     fn login(&self, credentials: &Credentials) -> Result<Grants, Failure> {
-        let Credentials::Development { principal, purpose: asked } = credentials else {
+        let Credentials::Development { principal, purpose: requested } = credentials else {
             let reason = "this node runs with --insecure-dev and does not accept tokens";
             return Err(Failure::new(ErrorCode::LoginRefused, reason));
         };
@@ -102,7 +102,7 @@ impl Authenticator for DevelopmentAuthenticator {
             let reason = "the principal's name must have 1 to 256 bytes";
             return Err(Failure::new(ErrorCode::LoginRefused, reason));
         }
-        grants(PrincipalId::new(principal.as_str()), asked, None)
+        grants(PrincipalId::new(principal.as_str()), requested, None)
     }
 }
 
@@ -110,15 +110,15 @@ impl Authenticator for DevelopmentAuthenticator {
 /// restriction.
 fn grants(
     principal: PrincipalId,
-    asked: &String,
+    requested: &String,
     identity: Option<Arc<Identity>>,
 ) -> Result<Grants, Failure> {
-    purpose::check(asked).map_err(|_| {
+    purpose::check(requested).map_err(|_| {
         let reason = "the purpose of use is missing or not accepted";
         Failure::new(ErrorCode::PurposeRefused, reason)
     })?;
-    let others = purpose::PURPOSES_OF_USE.iter().filter(|other| *other != asked);
-    let purposes = std::iter::once(asked.clone()).chain(others.map(|one| (*one).to_owned()));
+    let others = purpose::PURPOSES_OF_USE.iter().filter(|other| *other != requested);
+    let purposes = std::iter::once(requested.clone()).chain(others.map(|one| (*one).to_owned()));
     let purposes = purposes.collect();
     Ok(Grants { principal, purposes, read_only: false, fields: None, admin: true, identity })
 }

@@ -89,18 +89,18 @@ fn write(mut builder: wire::cohort_result::Builder<'_>, answer: &QueryAnswer) {
     builder.set_store_version(answer.version);
     let mut columns = builder.reborrow().init_columns(to_wire::count(answer.columns.len()));
     for (place, column) in (0..).zip(&answer.columns) {
-        let mut shown = columns.reborrow().get(place);
-        shown.set_name(&column.name[..]);
-        shown.set_unit(column.unit);
+        let mut output = columns.reborrow().get(place);
+        output.set_name(&column.name[..]);
+        output.set_unit(column.unit);
     }
     let mut rows = builder.init_rows(to_wire::count(answer.rows.len()));
     let entities = answer.entities.iter().map(Some).chain(std::iter::repeat(None));
     for ((place, row), entity) in (0..).zip(&answer.rows).zip(entities) {
-        let mut shown = rows.reborrow().get(place);
+        let mut output = rows.reborrow().get(place);
         if let Some(entity) = entity {
-            shown.set_key(entity.key());
+            output.set_key(entity.key());
         }
-        let mut values = shown.init_values(to_wire::count(row.len()));
+        let mut values = output.init_values(to_wire::count(row.len()));
         for (place, one) in (0..).zip(row) {
             value(values.reborrow().get(place), one);
         }
@@ -129,8 +129,8 @@ impl cohort::Server for CohortServer {
             self.access.check(Permission::See(field))?;
         }
         let gateway = &self.connection.service.gateway;
-        let asking = self.access.caller.access_request();
-        if QueryScope::of(&gateway.runtime, &gateway.tenant, asking) == QueryScope::None {
+        let access_request = self.access.caller.access_request();
+        if QueryScope::of(&gateway.runtime, &gateway.tenant, access_request) == QueryScope::None {
             self.connection.admit(&self.access, AuditAction::Read, "query").await?;
         }
         let params = params.get()?;

@@ -160,9 +160,12 @@ impl RpcConnection {
     ) -> Result<Permit, Failure> {
         let permit = self.begin_free()?;
         let Err(failure) = access.check(need) else { return Ok(permit) };
-        let what = (subject(), need.action(), REFUSED);
-        let record =
-            async { Ok(self.service.audit_rejection(&access.caller, what, failure).await) };
+        let record = async {
+            Ok(self
+                .service
+                .audit_rejection(&access.caller, subject(), need.action(), REFUSED, failure)
+                .await)
+        };
         // The future is large and rarely needed, so it is boxed to keep the future of a normal call
         // small.
         let recorded = self.service.with_deadline(0, record).await;
@@ -182,9 +185,9 @@ impl RpcConnection {
             return Ok(());
         }
         let failure = Failure::new(ErrorCode::AccessDenied, "no policy allows this");
-        let what = (entity, action, REFUSED);
-        let record =
-            async { Ok(self.service.audit_rejection(&access.caller, what, failure).await) };
+        let record = async {
+            Ok(self.service.audit_rejection(&access.caller, entity, action, REFUSED, failure).await)
+        };
         let recorded = self.service.with_deadline(0, record).await;
         Err(recorded.unwrap_or_else(|unrecorded| unrecorded))
     }

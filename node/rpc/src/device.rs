@@ -52,18 +52,18 @@ impl device::Server for DeviceServer {
         };
         let visible = service.with_deadline(params.get()?.get_deadline_ms(), work).await?;
         let VisibleDevice { state, withheld_since } = visible.into_inner();
-        let mut shown = results.get().init_state();
-        shown.set_key(self.device.key());
+        let mut output = results.get().init_state();
+        output.set_key(self.device.key());
         if let Some((patient, since)) = &state.association {
-            shown.set_patient(patient.key());
-            shown.set_since_unix_micros(since.unix_micros());
+            output.set_patient(patient.key());
+            output.set_since_unix_micros(since.unix_micros());
         }
         if let Some(since) = withheld_since {
-            shown.set_since_unix_micros(since.unix_micros());
+            output.set_since_unix_micros(since.unix_micros());
         }
-        shown.set_is_silent(state.silent_since.is_some());
-        shown.set_battery_percent(state.battery_percent.map_or(-1, i16::from));
-        shown.set_clock_offset_micros(state.clock_offset_micros);
+        output.set_is_silent(state.silent_since.is_some());
+        output.set_battery_percent(state.battery_percent.map_or(-1, i16::from));
+        output.set_clock_offset_micros(state.clock_offset_micros);
         Ok(())
     }
 

@@ -102,9 +102,9 @@ impl facility::Server for FacilityServer {
         };
         let mut wards = results.get().init_wards(to_wire::count(occupied.len()));
         for (place, (ward, count)) in (0..).zip(&occupied) {
-            let mut shown = wards.reborrow().get(place);
-            shown.set_ward(&ward[..]);
-            shown.set_occupied(*count);
+            let mut output = wards.reborrow().get(place);
+            output.set_ward(&ward[..]);
+            output.set_occupied(*count);
         }
         Ok(())
     }

@@ -62,9 +62,9 @@ impl GatewayServer {
     async fn log_in(&self, params: &gateway::LoginParams) -> Result<AccessRights, Failure> {
         let service = &self.0.service;
         let credentials = credentials(params.get()?.get_credentials()?)?;
-        let judged = service.authenticator.login(&credentials);
+        let authenticated = service.authenticator.login(&credentials);
         let desk = service.gateway.facility(DESK);
-        match judged {
+        match authenticated {
             Ok(grants) => {
                 let lease = Lease::new(service.limits.session_ms);
                 let access = AccessRights::new(
@@ -89,7 +89,7 @@ impl GatewayServer {
                 let purpose: String = credentials.purpose().chars().take(16).collect();
                 let caller = Caller::unproven(principal, purpose).from(self.0.client);
                 Err(service
-                    .audit_rejection(&caller, (desk, AuditAction::Execute, OPERATION), failure)
+                    .audit_rejection(&caller, desk, AuditAction::Execute, OPERATION, failure)
                     .await)
             }
         }

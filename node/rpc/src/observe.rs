@@ -57,9 +57,10 @@ pub(crate) struct RecordedObservation {
 pub(crate) fn parse_observation(
     service: &Service,
     access: &AccessRights,
-    (stated, command_id): (wire::new_observation::Reader<'_>, &str),
+    input: wire::new_observation::Reader<'_>,
+    command_id: &str,
 ) -> Result<PendingObservation, Failure> {
-    let content = digest(stated)?;
+    let content = digest(input)?;
     let once = !command_id.is_empty();
     let origin = Origin {
         source: access.source.clone(),
@@ -71,14 +72,14 @@ pub(crate) fn parse_observation(
         content,
         message: None,
     };
-    let observations = vec![observation(service, &origin, stated)?];
+    let observations = vec![observation(service, &origin, input)?];
     Ok(PendingObservation { origin, observations, once })
 }
 
-fn digest(stated: wire::new_observation::Reader<'_>) -> Result<MessageDigest, Failure> {
+fn digest(input: wire::new_observation::Reader<'_>) -> Result<MessageDigest, Failure> {
     let allocator = HeapAllocator::new().first_segment_words(FIRST_SEGMENT_WORDS);
     let mut canonical = Builder::new(allocator);
-    canonical.set_root_canonical(stated)?;
+    canonical.set_root_canonical(input)?;
     match &canonical.get_segments_for_output()[..] {
         [segment] => Ok(MessageDigest::of(segment)),
         _ => Err(Failure::bad_request("the observation is too large")),
@@ -108,24 +109,24 @@ fn code(coded: wire::coded::Reader<'_>) -> Result<Code, Failure> {
 fn observation(
     service: &Service,
     origin: &Origin,
-    stated: wire::new_observation::Reader<'_>,
+    input: wire::new_observation::Reader<'_>,
 ) -> Result<Observation, Failure> {
-    let code = code(stated.get_code()?)?;
+    let code = code(input.get_code()?)?;
     if code.code.is_empty() {
         return Err(Failure::bad_request("the code of the observation is missing"));
     }
     let measure = Measure::from_code(&code.system, &code.code);
     let mut issues = Vec::new();
-    let (value, measured) = value(stated, measure, &code, &mut issues)?;
-    let device = bounded_text(stated.get_device(), TEXT_BYTES_MAX)?;
-    let encounter = bounded_text(stated.get_encounter(), TEXT_BYTES_MAX)?;
+    let (value, measured) = value(input, measure, &code, &mut issues)?;
+    let device = bounded_text(input.get_device(), TEXT_BYTES_MAX)?;
+    let encounter = bounded_text(input.get_encounter(), TEXT_BYTES_MAX)?;
     Ok(Observation {
-        id: id(bounded_text(stated.get_id(), TEXT_BYTES_MAX)?, origin)?,
+        id: id(bounded_text(input.get_id(), TEXT_BYTES_MAX)?, origin)?,
         code,
-        category: bounded_text(stated.get_category(), TEXT_BYTES_MAX)?.to_owned(),
+        category: bounded_text(input.get_category(), TEXT_BYTES_MAX)?.to_owned(),
         value,
         measured,
-        effective_at: time("effectiveAtUnixMicros", stated.get_effective_at_unix_micros())?,
+        effective_at: time("effectiveAtUnixMicros", input.get_effective_at_unix_micros())?,
         status: ObservationStatus::Final,
         device: (!device.is_empty()).then(|| service.gateway.device(device)),
         encounter: (!encounter.is_empty()).then(|| EncounterId::new(encounter)),
@@ -141,25 +142,25 @@ fn observation(
 
 /// Returns the specified ID, or derives one from the source and command ID so that a retry gets the
 /// same ID.
-fn id(stated: &str, origin: &Origin) -> Result<ObservationId, Failure> {
-    if stated.is_empty() {
+fn id(input: &str, origin: &Origin) -> Result<ObservationId, Failure> {
+    if input.is_empty() {
         let name = format!("{}\n{}", origin.source, origin.command_id);
         let digest = MessageDigest::of(name.as_bytes()).to_hex();
         return Ok(ObservationId::new(&digest[..20]));
     }
     let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'.' || byte == b'-';
-    if stated.len() > ID_BYTES_MAX || !stated.bytes().all(is_safe) {
+    if input.len() > ID_BYTES_MAX || !input.bytes().all(is_safe) {
         return Err(Failure::bad_request(
             "id must have at most 64 letters, digits, dots and hyphens",
         ));
     }
-    Ok(ObservationId::new(stated))
+    Ok(ObservationId::new(input))
 }
 
 type ObservedValue = (ObservationValue, Option<(Measure, Decimal)>);
 
 fn value(
-    stated: wire::new_observation::Reader<'_>,
+    input: wire::new_observation::Reader<'_>,
     measure: Option<Measure>,
     code_of: &Code,
     issues: &mut Vec<ErrorCode>,
@@ -170,7 +171,7 @@ fn value(
         let level = is_level.then(|| Acvpu::from_text(text)).flatten()?;
         Some((Measure::Consciousness, Decimal::from(level.number())))
     };
-    match stated.get_value().which()? {
+    match input.get_value().which()? {
         Which::Unset(()) => Err(Failure::bad_request("the value of the observation is missing")),
         Which::Quantity(quantity) => {
             let quantity = quantity?;
@@ -299,18 +300,16 @@ pub(crate) async fn submit(
 pub(crate) async fn observe(
     service: &Service,
     access: &AccessRights,
-    whom: &PatientRef,
+    patient_ref: &PatientRef,
     taken: Result<PendingObservation, Failure>,
 ) -> Result<RecordedObservation, Failure> {
-    let asked = (&*access.caller, AuditAction::Create);
     let work = async |patient| match taken {
         Ok(taken) => submit(service, access, patient, taken).await,
-        Err(failure) => {
-            let what = (patient, AuditAction::Create, OPERATION);
-            Err(service.audit_rejection(&access.caller, what, failure).await)
-        }
+        Err(failure) => Err(service
+            .audit_rejection(&access.caller, patient, AuditAction::Create, OPERATION, failure)
+            .await),
     };
-    whom.with_patient(service, asked, work).await
+    patient_ref.with_patient(service, &access.caller, AuditAction::Create, work).await
 }
 
 impl RecordedObservation {

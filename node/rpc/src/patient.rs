@@ -39,7 +39,7 @@ const ALL: [Field; 6] = [
 pub(crate) struct PatientServer {
     connection: Rc<RpcConnection>,
     access: AccessRights,
-    whom: PatientRef,
+    patient_ref: PatientRef,
     _permit: Permit,
 }
 
@@ -47,14 +47,14 @@ impl PatientServer {
     pub(crate) fn new(
         connection: &Rc<RpcConnection>,
         access: AccessRights,
-        whom: PatientRef,
+        patient_ref: PatientRef,
     ) -> Result<Self, Failure> {
         let permit = connection.capability()?;
-        Ok(Self { connection: Rc::clone(connection), access, whom, _permit: permit })
+        Ok(Self { connection: Rc::clone(connection), access, patient_ref, _permit: permit })
     }
 
     async fn begin(&self, need: Permission) -> Result<Permit, Failure> {
-        self.connection.begin_on(&self.access, need, || self.whom.key_before_lookup()).await
+        self.connection.begin_on(&self.access, need, || self.patient_ref.key_before_lookup()).await
     }
 }
 
@@ -62,7 +62,7 @@ impl PatientServer {
 pub(crate) async fn state(
     service: &Service,
     access: &AccessRights,
-    whom: &PatientRef,
+    patient_ref: &PatientRef,
 ) -> Result<(EntityId, Box<PatientState>), Failure> {
     let work = async |patient: EntityId| {
         let read = Command::Read(Read::State);
@@ -73,13 +73,13 @@ pub(crate) async fn state(
             Err(Failure::unexpected())
         }
     };
-    whom.with_patient(service, (&access.caller, AuditAction::Read), work).await
+    patient_ref.with_patient(service, &access.caller, AuditAction::Read, work).await
 }
 
 async fn explain(
     service: &Service,
     caller: &Caller,
-    whom: &PatientRef,
+    patient_ref: &PatientRef,
     model: &str,
     as_of: Option<Timestamp>,
 ) -> Result<Vec<Explanation>, Failure> {
@@ -93,7 +93,7 @@ async fn explain(
     };
     let read = Command::Read(Read::Explain { model, as_of });
     let work = |patient| service.query_entity::<Patient>(caller, patient, read);
-    let reply = whom.with_patient(service, (caller, AuditAction::Read), work).await?;
+    let reply = patient_ref.with_patient(service, caller, AuditAction::Read, work).await?;
     if let Reply::Explained(found) = reply { Ok(found) } else { Err(Failure::unexpected()) }
 }
 
@@ -108,9 +108,13 @@ impl patient::Server for PatientServer {
         service.gateway.runtime.check_admission(Urgency::Bulk).map_err(Failure::from)?;
         let params = params.get()?;
         let command_id = params.get_command_id()?.to_str().map_err(Failure::from)?;
-        let stated = (params.get_observation()?, command_id);
-        let taken = observe::parse_observation(service, &self.access, stated);
-        let work = observe::observe(service, &self.access, &self.whom, taken);
+        let taken = observe::parse_observation(
+            service,
+            &self.access,
+            params.get_observation()?,
+            command_id,
+        );
+        let work = observe::observe(service, &self.access, &self.patient_ref, taken);
         let done = service.with_deadline(params.get_deadline_ms(), work).await?;
         done.write(results.get().init_receipt());
         Ok(())
@@ -126,7 +130,7 @@ impl patient::Server for PatientServer {
         let fields =
             self.access.resolve_fields(Fields::read(params.get_fields()?)?, Fields::of(ALL))?;
         let service = &self.connection.service;
-        let read = state(service, &self.access, &self.whom);
+        let read = state(service, &self.access, &self.patient_ref);
         let (patient, state) = service.with_deadline(params.get_deadline_ms(), read).await?;
         let now = service.gateway.runtime.now();
         to_wire::state(results.get().init_state(), &patient, &state, fields, now);
@@ -148,7 +152,7 @@ impl patient::Server for PatientServer {
         let service = &self.connection.service;
         let caller = &self.access.caller;
         let page = async |patient| history::page(service, caller, &patient, &wanted).await;
-        let work = self.whom.with_patient(service, (caller, AuditAction::Read), page);
+        let work = self.patient_ref.with_patient(service, caller, AuditAction::Read, page);
         let page = service.with_deadline(params.get_deadline_ms(), work).await?;
         let mut results = results.get();
         if let Some(next) = &page.next {
@@ -171,7 +175,7 @@ impl patient::Server for PatientServer {
         let service = &self.connection.service;
         let as_of = optional_time("asOfUnixMicros", params.get_as_of_unix_micros())?;
         let model = params.get_model()?.to_str().map_err(Failure::from)?;
-        let work = explain(service, &self.access.caller, &self.whom, model, as_of);
+        let work = explain(service, &self.access.caller, &self.patient_ref, model, as_of);
         let explanations = service.with_deadline(params.get_deadline_ms(), work).await?;
         let mut list = results.get().init_explanations(to_wire::count(explanations.len()));
         for (place, one) in (0..).zip(&explanations) {
@@ -193,12 +197,12 @@ impl patient::Server for PatientServer {
         let service = &self.connection.service;
         let caller = (*self.access.caller).clone();
         let open = async {
-            let patient = self.whom.patient(service, (&caller, AuditAction::Read)).await?;
+            let patient = self.patient_ref.patient(service, &caller, AuditAction::Read).await?;
             PatientSource::open(Arc::clone(service), caller.clone(), patient, start).await
         };
         let source = service.with_deadline(0, open).await?;
-        let access = (self.access.clone(), need);
-        let handle = subscribe::start(permit, access, source, params.get_subscriber()?);
+        let handle =
+            subscribe::start(permit, self.access.clone(), need, source, params.get_subscriber()?);
         results.get().set_subscription(handle);
         Ok(())
     }
@@ -210,7 +214,7 @@ impl patient::Server for PatientServer {
     ) -> Result<(), capnp::Error> {
         let _call = self.begin(Permission::Life).await?;
         let (access, revocation) = self.access.restrict(params.get()?.get_restrictions()?)?;
-        let server = Self::new(&self.connection, access, self.whom.clone())?;
+        let server = Self::new(&self.connection, access, self.patient_ref.clone())?;
         let mut results = results.get();
         results.set_patient(capnp_rpc::new_client(server));
         results.set_revoker(capnp_rpc::new_client(RevokerServer(revocation)));

@@ -52,14 +52,15 @@ impl PatientRef {
     pub(crate) async fn with_patient<T, F>(
         &self,
         service: &Service,
-        asked: (&Caller, AuditAction),
+        caller: &Caller,
+        action: AuditAction,
         work: impl FnOnce(EntityId) -> F,
     ) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, Failure>>,
     {
         let mut turn = Some(self.turns.lock().await);
-        let mut work = pin!(work(self.patient(service, asked).await?));
+        let mut work = pin!(work(self.patient(service, caller, action).await?));
         poll_fn(|context| {
             let polled = work.as_mut().poll(context);
             drop(turn.take());
@@ -75,7 +76,8 @@ impl PatientRef {
     pub(crate) async fn patient(
         &self,
         service: &Service,
-        (caller, action): (&Caller, AuditAction),
+        caller: &Caller,
+        action: AuditAction,
     ) -> Result<EntityId, Failure> {
         match self.found.get() {
             Some(found) => Ok(found.clone()),
@@ -103,7 +105,7 @@ impl PatientRef {
             NameMatch::Nobody(patient) => Ok(patient),
             NameMatch::Several(one) => {
                 let failure = Failure::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER);
-                Err(service.audit_rejection(caller, (one, action, "rpc-patient"), failure).await)
+                Err(service.audit_rejection(caller, one, action, "rpc-patient", failure).await)
             }
         }
     }

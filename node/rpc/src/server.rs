@@ -110,7 +110,7 @@ impl RpcServer {
 
     /// Accepts connections until `stopped`; then finishes the calls in flight and closes.
     pub async fn serve(self, listener: Box<dyn Listener>, stopped: impl Future<Output = ()>) {
-        let room = Arc::new(Semaphore::new(self.service.limits.connections_max));
+        let permits = Arc::new(Semaphore::new(self.service.limits.connections_max));
         let mut stopped = std::pin::pin!(stopped);
         let mut turn = 0_usize;
         loop {
@@ -127,7 +127,7 @@ impl RpcServer {
                 }
             };
             turn = turn.wrapping_add(1);
-            self.hand_over(stream, &room, turn);
+            self.hand_over(stream, &permits, turn);
         }
         drop(listener);
         self.drain().await;
@@ -135,9 +135,9 @@ impl RpcServer {
 
     /// Passes a connection to a worker. Without capacity the connection is closed immediately, and
     /// the client backs off.
-    fn hand_over(&self, stream: BoxedStream, room: &Arc<Semaphore>, turn: usize) {
+    fn hand_over(&self, stream: BoxedStream, permits: &Arc<Semaphore>, turn: usize) {
         let lane = &self.lanes[turn % self.lanes.len()];
-        let permit = Arc::clone(room).try_acquire_owned().ok();
+        let permit = Arc::clone(permits).try_acquire_owned().ok();
         let stream = stream.detach().ok();
         let sent = match (permit, stream) {
             (Some(permit), Some(stream)) => {

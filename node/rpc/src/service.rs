@@ -222,7 +222,9 @@ impl Service {
     pub(crate) async fn audit_rejection(
         &self,
         caller: &Caller,
-        (entity, action, operation): (EntityId, AuditAction, &str),
+        entity: EntityId,
+        action: AuditAction,
+        operation: &str,
         failure: Failure,
     ) -> Failure {
         let is_denied = matches!(

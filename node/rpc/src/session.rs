@@ -57,14 +57,14 @@ impl SessionServer {
         let service = &self.connection.service;
         let name = key(item.get_patient())?;
         // Each patient is resolved only once per batch.
-        let whom = people
+        let patient_ref = people
             .entry(name.to_owned())
             .or_insert_with(|| self.connection.patient_ref(name).into());
-        let whom = Rc::clone(whom);
+        let patient_ref = Rc::clone(patient_ref);
         let command_id = item.get_command_id()?.to_str()?;
-        let stated = (item.get_observation()?, command_id);
-        let taken = observe::parse_observation(service, &self.access, stated);
-        Ok((whom, taken))
+        let taken =
+            observe::parse_observation(service, &self.access, item.get_observation()?, command_id);
+        Ok((patient_ref, taken))
     }
 }
 
@@ -83,8 +83,8 @@ impl session::Server for SessionServer {
         mut results: session::PatientResults,
     ) -> Result<(), capnp::Error> {
         let _call = self.begin(Permission::Life).await?;
-        let whom = self.connection.patient_ref(key(params.get()?.get_key())?);
-        let server = PatientServer::new(&self.connection, self.access.clone(), whom)?;
+        let patient_ref = self.connection.patient_ref(key(params.get()?.get_key())?);
+        let server = PatientServer::new(&self.connection, self.access.clone(), patient_ref)?;
         results.get().set_patient(capnp_rpc::new_client(server));
         Ok(())
     }
@@ -165,8 +165,8 @@ impl session::Server for SessionServer {
         for item in items {
             let taken = this.parse_batch_item(item, &mut people);
             work.push(async move {
-                let (whom, taken) = taken?;
-                let one = observe::observe(service, &this.access, &whom, taken);
+                let (patient_ref, taken) = taken?;
+                let one = observe::observe(service, &this.access, &patient_ref, taken);
                 service.with_deadline(deadline_ms, one).await
             });
         }
@@ -208,12 +208,12 @@ impl session::Server for SessionServer {
         let length = check_batch(patients.len())?;
         let _room = self.connection.items(length)?;
         let service = &self.connection.service;
-        let mut asked: Vec<PatientRef> = Vec::with_capacity(length);
+        let mut requested: Vec<PatientRef> = Vec::with_capacity(length);
         for patient in patients {
-            asked.push(self.connection.patient_ref(key(patient)?));
+            requested.push(self.connection.patient_ref(key(patient)?));
         }
-        let work = asked.iter().map(|whom| {
-            let read = patient::state(service, &self.access, whom);
+        let work = requested.iter().map(|patient_ref| {
+            let read = patient::state(service, &self.access, patient_ref);
             service.with_deadline(params.get_deadline_ms(), read)
         });
         let read = join_all(work).await;

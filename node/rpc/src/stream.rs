@@ -85,14 +85,14 @@ impl StreamServer {
 async fn submit_with_retries(
     connection: &RpcConnection,
     access: &AccessRights,
-    whom: PatientRef,
+    patient_ref: PatientRef,
     taken: Result<observe::PendingObservation, Failure>,
 ) -> Result<RecordedObservation, Failure> {
     let service = &connection.service;
     let mut tries = 0;
     loop {
         tries += 1;
-        let one = observe::observe(service, access, &whom, taken.clone());
+        let one = observe::observe(service, access, &patient_ref, taken.clone());
         match service.with_deadline(0, one).await {
             Err(failure) if failure.code == ErrorCode::Overloaded && tries < TRIES_MAX => {
                 let wait = Duration::from_millis(failure.retry_after_ms.max(RETRY_AFTER_MS));
@@ -120,7 +120,7 @@ impl observation_stream::Server for StreamServer {
         let service = &self.connection.service;
         for item in items {
             let index = self.next_index();
-            let whom = match key(item.get_patient()) {
+            let patient_ref = match key(item.get_patient()) {
                 Ok(key) => self.connection.patient_ref(key),
                 Err(failure) => {
                     self.tally.borrow_mut().add(index, Err(failure));
@@ -128,14 +128,18 @@ impl observation_stream::Server for StreamServer {
                 }
             };
             let command_id = item.get_command_id()?.to_str().map_err(Failure::from)?;
-            let stated = (item.get_observation()?, command_id);
-            let taken = observe::parse_observation(service, &self.access, stated);
+            let taken = observe::parse_observation(
+                service,
+                &self.access,
+                item.get_observation()?,
+                command_id,
+            );
             let window = Arc::clone(&self.window);
             let permit = window.acquire_owned().await.map_err(|_| Failure::deadline())?;
             let (connection, access) = (Rc::clone(&self.connection), self.access.clone());
             let tally = Rc::clone(&self.tally);
             tokio::task::spawn_local(async move {
-                let result = submit_with_retries(&connection, &access, whom, taken).await;
+                let result = submit_with_retries(&connection, &access, patient_ref, taken).await;
                 tally.borrow_mut().add(index, result);
                 drop(permit);
             });
@@ -160,9 +164,9 @@ impl observation_stream::Server for StreamServer {
         summary.set_failed(tally.failed);
         let mut list = summary.init_failures(to_wire::count(tally.failures.len()));
         for (place, (index, failure)) in (0..).zip(&tally.failures) {
-            let mut shown = list.reborrow().get(place);
-            shown.set_index(*index);
-            failure.write(shown.init_failure());
+            let mut output = list.reborrow().get(place);
+            output.set_index(*index);
+            failure.write(output.init_failure());
         }
         Ok(())
     }

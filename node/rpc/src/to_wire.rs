@@ -199,9 +199,9 @@ pub(crate) fn location(mut builder: wire::location::Builder<'_>, location: &Loca
 pub(crate) fn explanation(mut builder: wire::explanation::Builder<'_>, explanation: &Explanation) {
     score(builder.reborrow().init_score(), &explanation.score.result(false));
     let parts = &explanation.score.parts;
-    let mut shown = builder.init_parts(count(parts.len()));
+    let mut output = builder.init_parts(count(parts.len()));
     for (place, one) in (0..).zip(parts) {
-        part(shown.reborrow().get(place), one, &explanation.inputs);
+        part(output.reborrow().get(place), one, &explanation.inputs);
     }
 }
 

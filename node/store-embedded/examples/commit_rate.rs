@@ -45,9 +45,9 @@ fn main() {
     for in_flight in in_flight.map_or(vec![1, 64, 1024], |one| vec![one]) {
         measure(&store, &load, in_flight, Duration::from_secs(seconds));
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     store.close();
-    println!("closed in {:?}: {:?}", begun.elapsed(), store.stats());
+    println!("closed in {:?}: {:?}", started.elapsed(), store.stats());
 }
 
 /// Returns the CPU time of each thread of this process in nanoseconds, by thread name.
@@ -75,10 +75,10 @@ fn floor(directory: &Path) -> Duration {
     file.allocate(4 << 20).unwrap();
     file.sync_data().unwrap();
     let append = |block: u64| {
-        let begun = Instant::now();
+        let started = Instant::now();
         file.write_at(block * 4096, &[1; 4096]).unwrap();
         file.sync_data().unwrap();
-        begun.elapsed()
+        started.elapsed()
     };
     let mut times: Vec<Duration> = (0..1_000).map(append).collect();
     RealDisk.remove(&path).unwrap();
@@ -87,7 +87,7 @@ fn floor(directory: &Path) -> Duration {
 
 fn measure(store: &EmbeddedStore, load: &Load, in_flight: usize, duration: Duration) {
     let (before, cpu_before) = (store.stats(), cpu_by_thread());
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut latencies: Vec<Duration> = Vec::new();
     let calls: RefCell<Vec<Duration>> = RefCell::default();
     let commit = || {
@@ -105,12 +105,12 @@ fn measure(store: &EmbeddedStore, load: &Load, in_flight: usize, duration: Durat
         let mut waiting: FuturesUnordered<_> = (0..in_flight).map(|_| commit()).collect();
         while let Some(latency) = waiting.next().await {
             latencies.push(latency);
-            if begun.elapsed() < duration {
+            if started.elapsed() < duration {
                 waiting.push(commit());
             }
         }
     });
-    let elapsed = begun.elapsed().as_secs_f64();
+    let elapsed = started.elapsed().as_secs_f64();
     let half = median(&mut latencies);
     let (after, cpu) = (store.stats(), cpu_by_thread());
     let count = u32::try_from(latencies.len()).unwrap();

@@ -29,9 +29,9 @@ fn open(options: &Options) -> EmbeddedStore {
         rng: Arc::new(RealRng),
         execution: Execution::Threads(Arc::new(ThreadSpawner)),
     };
-    let begun = Instant::now();
+    let started = Instant::now();
     let store = EmbeddedStore::open(environment, options).unwrap();
-    println!("opened in {:?}: {:?}", begun.elapsed(), store.stats());
+    println!("opened in {:?}: {:?}", started.elapsed(), store.stats());
     store
 }
 
@@ -46,9 +46,9 @@ fn main() {
     let store = open(&options);
     let snapshot = store.begin().now_or_never().unwrap().unwrap();
     if snapshot.get(key(rows - 1).as_bytes()).now_or_never().unwrap().unwrap().is_none() {
-        let begun = Instant::now();
+        let started = Instant::now();
         fill(&store, rows);
-        println!("filled in {:?}", begun.elapsed());
+        println!("filled in {:?}", started.elapsed());
     }
     measure(&store, rows);
     if std::env::args().len() > 4 {
@@ -94,26 +94,26 @@ fn measure(store: &EmbeddedStore, rows: u64) {
             .map(|number| if present { key(number) } else { key(number).replace("MRN", "NRM") })
             .collect();
         let snapshot = begin();
-        let begun = own_cpu();
+        let started = own_cpu();
         let found = keys
             .iter()
             .filter(|key| snapshot.get(key.as_bytes()).now_or_never().unwrap().unwrap().is_some());
         assert_eq!(found.count(), if present { keys.len() } else { 0 });
-        let each = (own_cpu() - begun) / u32::try_from(GETS).unwrap();
+        let each = (own_cpu() - started) / u32::try_from(GETS).unwrap();
         println!("  get of a {what} key: {each:?} of CPU");
     }
     let snapshot = begin();
-    let begun = own_cpu();
+    let started = own_cpu();
     let found: usize = (0..RANGES)
         .map(|_| key(rng.below(rows)))
         .map(|begin| RangeQuery::forward(KeyRange::new(begin, "y"), 10))
         .map(|query| snapshot.range(query).now_or_never().unwrap().unwrap().items.len())
         .sum();
-    let each = (own_cpu() - begun) / u32::try_from(RANGES).unwrap();
+    let each = (own_cpu() - started) / u32::try_from(RANGES).unwrap();
     println!("  range of 10 rows: {each:?} of CPU, {found} rows");
     for threads in [1_u8, 2] {
         let snapshot = begin();
-        let begun = Instant::now();
+        let started = Instant::now();
         let counted: u64 = std::thread::scope(|scope| {
             let parts: Vec<_> = (0..threads)
                 .map(|part| {
@@ -126,7 +126,7 @@ fn measure(store: &EmbeddedStore, rows: u64) {
             parts.into_iter().map(|part| part.join().unwrap()).sum()
         });
         assert!(counted > 0 && counted <= rows);
-        let elapsed = begun.elapsed();
+        let elapsed = started.elapsed();
         let rate = u128::from(counted) * 1_000_000 / elapsed.as_micros().max(1);
         println!("  scan of {counted} rows by {threads} threads: {elapsed:?}, {rate} rows/s");
     }

@@ -102,7 +102,8 @@ impl Index {
         &self,
         runs: &RunSet,
         entries: &mut Merge<'_>,
-        (version, sequence): (u64, u64),
+        version: u64,
+        sequence: u64,
         lowest_segment: u64,
     ) -> Result<RunSet, WriteError> {
         let id = self.catalog.get().next_run;

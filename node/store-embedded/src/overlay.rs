@@ -181,7 +181,7 @@ mod tests {
             }
             assert_eq!(merged.parts().len(), 1);
         }
-        assert_eq!(merged(&overlay, 3).parts()[0].len(), 4, "nobody sees older versions");
+        assert_eq!(merged(&overlay, 3).parts()[0].len(), 4, "no snapshot reads older versions");
         let sum: usize = overlay.parts().iter().map(|part| part.bytes).sum();
         assert_eq!(overlay.bytes, sum);
     }

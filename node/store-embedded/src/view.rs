@@ -142,22 +142,22 @@ pub(crate) struct View {
 pub(crate) struct ViewSnapshot {
     view: Arc<View>,
     /// The clock and start time of the snapshot. If `None`, the snapshot never expires.
-    begun: Option<(Arc<dyn Clock>, u64)>,
+    started: Option<(Arc<dyn Clock>, u64)>,
 }
 
 impl ViewSnapshot {
     pub(crate) fn new(view: Arc<View>, clock: &Arc<dyn Clock>) -> Self {
-        let begun = Some((Arc::clone(clock), clock.monotonic_micros()));
-        Self { view, begun }
+        let started = Some((Arc::clone(clock), clock.monotonic_micros()));
+        Self { view, started }
     }
 
     pub(crate) fn without_expiry(view: Arc<View>) -> Self {
-        Self { view, begun: None }
+        Self { view, started: None }
     }
 
     fn check_age(&self) -> Result<(), ReadError> {
-        let Some((clock, begun_at)) = &self.begun else { return Ok(()) };
-        let age = clock.monotonic_micros().saturating_sub(*begun_at);
+        let Some((clock, started_at)) = &self.started else { return Ok(()) };
+        let age = clock.monotonic_micros().saturating_sub(*started_at);
         if age > TRANSACTION_WINDOW_MICROS_MAX { Err(ReadError::TooOld) } else { Ok(()) }
     }
 }

@@ -71,8 +71,8 @@ async fn measure(
     clients: u64,
     seconds: u64,
 ) -> Result<(), Failure> {
-    let begun_at = clock.monotonic_micros();
-    let until = begun_at + seconds * 1_000_000;
+    let started_at = clock.monotonic_micros();
+    let until = started_at + seconds * 1_000_000;
     let tasks = (first_lane..first_lane + clients).map(|id| {
         let (store, clock) = (Arc::clone(store), Arc::clone(clock));
         tokio::spawn(async move {
@@ -89,7 +89,7 @@ async fn measure(
     for task in tasks.collect::<Vec<_>>() {
         all.add(task.await??)?;
     }
-    let took = (clock.monotonic_micros() - begun_at) as f64 / 1e6;
+    let took = (clock.monotonic_micros() - started_at) as f64 / 1e6;
     let at = |quantile| all.value_at_quantile(quantile) as f64 / 1e3;
     println!(
         "{work:?} with {clients} clients: {:.0}/s, p50 {:.2} ms, p99 {:.2} ms, max {:.2} ms",

@@ -185,7 +185,7 @@ impl Queues {
         }
         drop(state);
         // The caller may be gone; that does not affect the commit.
-        let _is_heard = reply.send(outcome).is_ok();
+        let _is_delivered = reply.send(outcome).is_ok();
     }
 
     /// Stops accepting commits and waits until all queues are drained.

@@ -21,14 +21,14 @@ use crate::limits::{PAGE_BYTES_MAX, PAGE_PART_BYTES};
 pub(crate) struct FdbSnapshot {
     core: Arc<Core>,
     version: i64,
-    begun_at_micros: u64,
+    started_at_micros: u64,
     /// Created by the first read, and recreated after a failed read.
     transaction: Mutex<Option<Arc<dyn ClientTransaction>>>,
 }
 
 impl FdbSnapshot {
-    pub(crate) fn new(core: Arc<Core>, version: i64, begun_at_micros: u64) -> Self {
-        Self { core, version, begun_at_micros, transaction: Mutex::default() }
+    pub(crate) fn new(core: Arc<Core>, version: i64, started_at_micros: u64) -> Self {
+        Self { core, version, started_at_micros, transaction: Mutex::default() }
     }
 
     fn check(&self) -> Result<(), ReadError> {
@@ -36,7 +36,7 @@ impl FdbSnapshot {
             return Err(ReadError::Stopped { reason: "the store was closed".to_owned() });
         }
         let now = self.core.environment.clock.monotonic_micros();
-        if now.saturating_sub(self.begun_at_micros) > TRANSACTION_WINDOW_MICROS_MAX {
+        if now.saturating_sub(self.started_at_micros) > TRANSACTION_WINDOW_MICROS_MAX {
             return Err(ReadError::TooOld);
         }
         Ok(())

@@ -131,7 +131,7 @@ impl Store for FdbStore {
         let limited = tokio::time::timeout(Duration::from_millis(limit_ms), beginning);
         let late =
             move || ReadError::Failed { reason: format!("no response within {limit_ms} ms") };
-        limited.map(move |begun| begun.unwrap_or_else(|_| Err(late()))).boxed()
+        limited.map(move |started| started.unwrap_or_else(|_| Err(late()))).boxed()
     }
 
     fn commit(&self, request: CommitRequest) -> CommitFuture {

@@ -64,7 +64,7 @@ impl Versions {
             let answer = fetch_snapshot(&versions.core).await;
             for reply in waiting {
                 // The caller may be gone.
-                let _is_heard = reply.send(answer.clone()).is_ok();
+                let _is_delivered = reply.send(answer.clone()).is_ok();
             }
             let mut state = versions.state();
             state.in_flight = state.in_flight.saturating_sub(1);
@@ -77,10 +77,14 @@ async fn fetch_snapshot(core: &Arc<Core>) -> Opened {
     let mut tries = RetryTimer::within_ms(core.config.read_ms_max);
     loop {
         // Read the clock before the response, so that the version is at least this recent.
-        let asked_at_micros = core.environment.clock.monotonic_micros();
+        let requested_at_micros = core.environment.clock.monotonic_micros();
         match fetch_read_version(core).await {
             Ok(version) => {
-                return Ok(Arc::new(FdbSnapshot::new(Arc::clone(core), version, asked_at_micros)));
+                return Ok(Arc::new(FdbSnapshot::new(
+                    Arc::clone(core),
+                    version,
+                    requested_at_micros,
+                )));
             }
             Err(code) if code.is_read_retryable() && tries.wait_for_retry(core).await => {}
             Err(code) => return Err(ReadError::Failed { reason: code.to_string() }),

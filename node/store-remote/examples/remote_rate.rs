@@ -69,12 +69,12 @@ async fn measure<F: Future<Output = Result<(), Failure>>>(
     in_flight: usize,
     operation: impl Fn(usize) -> F,
 ) -> Result<(), Failure> {
-    let begun_at = clock.monotonic_micros();
+    let started_at = clock.monotonic_micros();
     let mut running = stream::iter((0..operations).map(operation)).buffer_unordered(in_flight);
     while let Some(result) = running.next().await {
         result?;
     }
-    let took = Duration::from_micros(clock.monotonic_micros() - begun_at);
+    let took = Duration::from_micros(clock.monotonic_micros() - started_at);
     let per_second = operations as f64 / took.as_secs_f64();
     println!("{what}: {operations} with {in_flight} in flight in {took:?}, {per_second:.0}/s");
     Ok(())

@@ -7,24 +7,24 @@ use crate::config::Liveness;
 #[derive(Debug)]
 pub(crate) struct SilenceTimer {
     liveness: Liveness,
-    was_heard: bool,
+    was_received: bool,
     silent_ms: u64,
 }
 
 impl SilenceTimer {
     pub(crate) fn new(liveness: Liveness) -> Self {
-        Self { liveness, was_heard: true, silent_ms: 0 }
+        Self { liveness, was_received: true, silent_ms: 0 }
     }
 
     /// Records that data was received, or that none could be because this side is not reading.
     pub(crate) fn record_activity(&mut self) {
-        self.was_heard = true;
+        self.was_received = true;
     }
 
     /// Records a heartbeat, and returns whether the peer has been silent for too long.
     pub(crate) fn is_too_long(&mut self) -> bool {
-        if self.was_heard {
-            self.was_heard = false;
+        if self.was_received {
+            self.was_received = false;
             self.silent_ms = 0;
         } else {
             self.silent_ms = self.silent_ms.saturating_add(self.liveness.heartbeat_ms.max(1));

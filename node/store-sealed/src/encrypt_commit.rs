@@ -17,7 +17,7 @@ pub(crate) struct SealedCommit<'a> {
     keys: Cow<'a, Keys>,
     memo: SealMemo,
     /// The encryption keys that this commit schedules for destruction.
-    pub(crate) doomed: Vec<KeysToDestroy>,
+    pub(crate) to_destroy: Vec<KeysToDestroy>,
     /// Whether the commit depends on the current encryption keys.
     pub(crate) needs_keys: bool,
 }
@@ -62,8 +62,8 @@ fn sealed_bytes(mutation: &Mutation) -> usize {
 
 impl<'a> SealedCommit<'a> {
     pub(crate) fn new(sealer: &'a Sealer, keys: &'a Keys) -> Self {
-        let (memo, doomed) = (SealMemo::default(), Vec::new());
-        Self { sealer, keys: Cow::Borrowed(keys), memo, doomed, needs_keys: false }
+        let (memo, to_destroy) = (SealMemo::default(), Vec::new());
+        Self { sealer, keys: Cow::Borrowed(keys), memo, to_destroy, needs_keys: false }
     }
 
     pub(crate) fn request(
@@ -115,8 +115,8 @@ impl<'a> SealedCommit<'a> {
                     return Err(UnknownLayout);
                 }
                 self.needs_keys = true;
-                let with = (&mut self.memo, &*self.keys);
-                BufferedMutation::Row(self.sealer.seal(with, &key, &value, out)?)
+                let row = self.sealer.seal(&mut self.memo, &self.keys, &key, &value, out)?;
+BufferedMutation::Row(row)
             }
             Mutation::Clear { key } if is_data_key(&key) =>
                 { return self.schedule_key_destruction(&key); }
@@ -152,12 +152,12 @@ impl<'a> SealedCommit<'a> {
     /// readable.
     fn schedule_key_destruction(&mut self, key: &[u8]) -> Result<BufferedMutation, UnknownLayout> {
         let (place, subject) = self.sealer.subject(&mut self.memo, key)?;
-        let doomed = self.keys.keys_to_destroy(subject);
-        let row = postcard::to_stdvec(&doomed).map_err(|_| UnknownLayout)?;
-        let left = self.keys.without(std::slice::from_ref(&doomed));
+        let to_destroy = self.keys.keys_to_destroy(subject);
+        let row = postcard::to_stdvec(&to_destroy).map_err(|_| UnknownLayout)?;
+        let left = self.keys.without(std::slice::from_ref(&to_destroy));
         self.keys = Cow::Owned(self.sealer.assign_edition(left));
         self.memo.forget_keys();
-        self.doomed.push(doomed);
+        self.to_destroy.push(to_destroy);
         self.needs_keys = true;
         Ok(BufferedMutation::Whole(Mutation::set(place, row)))
     }

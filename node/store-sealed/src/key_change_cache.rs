@@ -18,14 +18,14 @@ pub(crate) struct KeyChangeCache(Mutex<BTreeMap<Version, Arc<OnceCell<Versionsta
 
 impl KeyChangeCache {
     pub(crate) async fn at(&self, snapshot: &dyn Snapshot) -> Result<Versionstamp, ReadError> {
-        let news = {
+        let key_change = {
             let mut recent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let news = Arc::clone(recent.entry(snapshot.version()).or_default());
+            let key_change = Arc::clone(recent.entry(snapshot.version()).or_default());
             if recent.len() > KEY_CHANGE_VERSIONS_MAX {
                 recent.pop_first();
             }
-            news
+            key_change
         };
-        news.get_or_try_init(|| read_last_key_change(snapshot)).await.copied()
+        key_change.get_or_try_init(|| read_last_key_change(snapshot)).await.copied()
     }
 }

@@ -140,8 +140,8 @@ impl Keyring {
     }
 
     /// Destroys the given keys (KEY-1).
-    pub(crate) fn destroy(&mut self, doomed: &[KeysToDestroy]) {
-        self.keys = self.keys.without(doomed);
+    pub(crate) fn destroy(&mut self, to_destroy: &[KeysToDestroy]) {
+        self.keys = self.keys.without(to_destroy);
     }
 }
 

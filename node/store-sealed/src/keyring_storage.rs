@@ -48,7 +48,7 @@ pub(crate) struct KeyringChange {
     /// If set, the change initialises a new store as an encrypted store with this id.
     pub(crate) begins: Option<[u8; 16]>,
     /// Whether all nodes must load it before they read or write again.
-    pub(crate) is_news: bool,
+    pub(crate) is_key_change: bool,
 }
 
 /// Storage for a keyring.
@@ -185,7 +185,7 @@ impl KeyringRows {
         let others = [KeyRange::new(all.begin, these.begin), KeyRange::new(these.end, all.end)];
         mutations.extend(others.map(|range| Mutation::ClearRange { range }));
         mutations.push(Mutation::set(head_key(), name.clone()));
-        mutations.extend(change.is_news.then(key_change_mutation));
+        mutations.extend(change.is_key_change.then(key_change_mutation));
         let read_version = snapshot.version();
         let request =
             CommitRequest { read_version, read_conflicts, mutations, ..CommitRequest::default() };

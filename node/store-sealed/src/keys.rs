@@ -28,7 +28,7 @@ pub(crate) struct Keys {
     /// keys.
     pub(crate) edition: u64,
     /// The last key change that these keys include, if nodes share the store.
-    pub(crate) news: Option<LastKeyChange>,
+    pub(crate) key_change: Option<LastKeyChange>,
     /// Ordered from oldest to newest; never empty.
     generations: Vec<(GenerationNumber, KeyTree)>,
 }
@@ -37,14 +37,14 @@ impl Keys {
     /// Creates the initial keys of a store.
     pub(crate) fn first(seed: Secret) -> Self {
         let generations = vec![(GenerationNumber(1), KeyTree::from_root_seed(seed))];
-        Self { edition: 0, news: None, generations }
+        Self { edition: 0, key_change: None, generations }
     }
 
     /// Restores keys from their stored form. Returns `None` if there are none.
     pub(crate) fn from_stored(kept: Vec<Generation>) -> Option<Self> {
         let trees = kept.into_iter().map(|(number, nodes)| (number, KeyTree::from_nodes(nodes)));
         let generations: Vec<_> = trees.collect();
-        (!generations.is_empty()).then_some(Self { edition: 0, news: None, generations })
+        (!generations.is_empty()).then_some(Self { edition: 0, key_change: None, generations })
     }
 
     /// Returns the same keys with another edition.
@@ -53,13 +53,13 @@ impl Keys {
     }
 
     /// Returns the same keys, marked as current as of a key change.
-    pub(crate) fn with_last_change(self, news: Option<LastKeyChange>) -> Self {
-        Self { news, ..self }
+    pub(crate) fn with_last_change(self, key_change: Option<LastKeyChange>) -> Self {
+        Self { key_change, ..self }
     }
 
     /// Returns whether these keys are current if `last` is the latest key change.
     pub(crate) fn are_as_of(&self, last: Versionstamp) -> bool {
-        self.news.is_some_and(|(_, stamp)| stamp == last)
+        self.key_change.is_some_and(|(_, stamp)| stamp == last)
     }
 
     pub(crate) fn to_stored(&self) -> Vec<Generation> {
@@ -98,9 +98,9 @@ impl Keys {
     }
 
     /// Returns these keys without the given ones (KEY-1). Idempotent.
-    pub(crate) fn without(&self, doomed: &[KeysToDestroy]) -> Self {
+    pub(crate) fn without(&self, to_destroy: &[KeysToDestroy]) -> Self {
         let mut keys = self.clone();
-        for KeysToDestroy { subject, keys: named } in doomed {
+        for KeysToDestroy { subject, keys: named } in to_destroy {
             for (number, incarnation) in named {
                 let tree = keys.generations.iter_mut().find(|(known, _)| known == number);
                 if let Some((_, tree)) = tree {

@@ -119,7 +119,7 @@ impl SealedStore {
                 OpenedRow::Row(RowSpan { key, value }) => {
                     let mut fresh = Vec::new();
                     let (key, value) = (&out[key], &out[value]);
-                    let Ok(row) = sealer.seal((&mut memo, keys), key, value, &mut fresh) else {
+                    let Ok(row) = sealer.seal(&mut memo, keys, key, value, &mut fresh) else {
                         done.damaged += 1;
                         continue;
                     };

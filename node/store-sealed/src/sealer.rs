@@ -187,16 +187,18 @@ impl Sealer {
     /// Adopts keys that any node has changed, unless newer keys are already in use.
     pub(crate) fn adopt_keys(&self, keys: Keys) -> Arc<Keys> {
         let keys = self.edition(keys);
-        self.keys.rcu(|current| Arc::clone(if keys.news > current.news { &keys } else { current }));
+        self.keys.rcu(|current| {
+            Arc::clone(if keys.key_change > current.key_change { &keys } else { current })
+        });
         keys
     }
 
-    /// Destroys the keys in this process (KEY-1). If `news` is given, the remaining keys are
+    /// Destroys the keys in this process (KEY-1). If `key_change` is given, the remaining keys are
     /// current as of that change.
-    pub(crate) fn destroy(&self, doomed: &[KeysToDestroy], news: Option<LastKeyChange>) {
+    pub(crate) fn destroy(&self, to_destroy: &[KeysToDestroy], key_change: Option<LastKeyChange>) {
         self.keys.rcu(|current| {
-            let news = current.news.max(news);
-            self.edition(current.without(doomed).with_last_change(news))
+            let key_change = current.key_change.max(key_change);
+            self.edition(current.without(to_destroy).with_last_change(key_change))
         });
     }
 
@@ -258,7 +260,8 @@ impl Sealer {
     /// Encrypts a row and appends its stored form to `out`.
     pub(crate) fn seal(
         &self,
-        (memo, keys): (&mut SealMemo, &Keys),
+        memo: &mut SealMemo,
+        keys: &Keys,
         key: &[u8],
         value: &[u8],
         out: &mut Vec<u8>,
@@ -302,7 +305,8 @@ impl Sealer {
     fn cached_key(
         &self,
         subject: Subject,
-        (edition, sealed_with): (u64, (u8, u8)),
+        edition: u64,
+        sealed_with: (u8, u8),
     ) -> Option<Arc<CurrentKey>> {
         let ready = self.ready.get(subject)?;
         let is_same = (ready.generation.0, ready.incarnation) == sealed_with;
@@ -397,8 +401,10 @@ impl<'a> Opener<'a> {
             return Some(Arc::clone(current));
         }
         let edition = self.keys.edition;
-        let ready = (edition, (generation.0, incarnation));
-        let ready = self.is_single.then(|| self.sealer.cached_key(subject, ready)).flatten();
+        let ready = self
+            .is_single
+            .then(|| self.sealer.cached_key(subject, edition, (generation.0, incarnation)))
+            .flatten();
         let current = match ready {
             Some(ready) => ready,
             None => {

@@ -57,7 +57,7 @@ struct CurrentKeyring {
 pub(crate) struct SealedShared {
     pub(crate) inner: Arc<dyn Store>,
     pub(crate) sealer: Arc<Sealer>,
-    keeper: Box<dyn KeyringStorage>,
+    storage: Box<dyn KeyringStorage>,
     /// The lock for all key changes. The root key service is not called while it is held, except to
     /// unwrap a keyring that another node has rewrapped.
     keyring: Mutex<CurrentKeyring>,
@@ -65,7 +65,7 @@ pub(crate) struct SealedShared {
     root: Arc<dyn RootKey>,
     /// The latest version of a shared store at which the keys were known to be current.
     seen_at: AtomicU64,
-    news: KeyChangeCache,
+    key_change: KeyChangeCache,
 }
 
 /// Unwraps a keyring. Returns `None` if another node has since rewrapped it and the root key can no
@@ -73,12 +73,13 @@ pub(crate) struct SealedShared {
 async fn unwrap_stored_keyring(
     kept: &StoredKeyring,
     inner: &dyn Store,
-    keeper: &dyn KeyringStorage,
-    (root, known): (&dyn RootKey, Option<&WrappingKey>),
+    storage: &dyn KeyringStorage,
+    root: &dyn RootKey,
+    known: Option<&WrappingKey>,
 ) -> Result<Option<Keyring>, SealError> {
     match Keyring::unwrap(&kept.bytes, root, known).await {
-        Err(SealError::Root(RootError::Foreign { name })) if keeper.is_shared() => {
-            match keeper.edition(&*inner.begin().await?).await? == kept.edition {
+        Err(SealError::Root(RootError::Foreign { name })) if storage.is_shared() => {
+            match storage.edition(&*inner.begin().await?).await? == kept.edition {
                 true => Err(RootError::Foreign { name }.into()),
                 false => Ok(None),
             }
@@ -91,20 +92,20 @@ async fn unwrap_stored_keyring(
 /// node won the race.
 async fn register_process_start(
     inner: &dyn Store,
-    keeper: &dyn KeyringStorage,
+    storage: &dyn KeyringStorage,
     rng: &dyn Rng,
     root: &dyn RootKey,
 ) -> Result<Option<(CurrentKeyring, Nonces)>, SealError> {
     let snapshot = inner.begin().await?;
     let (condition, marker) = condition_at(&*snapshot).await?;
-    let kept = keeper.read(&*snapshot).await?;
+    let kept = storage.read(&*snapshot).await?;
     let former = kept.as_ref().and_then(|kept| kept.edition.clone());
     let mut keyring = match (condition, kept) {
         (StoreCondition::Plain, _) => return Err(SealError::Plain),
         (StoreCondition::Sealed, None) => return Err(SealError::KeyringMissing),
         (StoreCondition::New, None) => Keyring::new(rng, root).await?,
         (StoreCondition::Sealed | StoreCondition::New, Some(kept)) => {
-            match unwrap_stored_keyring(&kept, inner, keeper, (root, None)).await? {
+            match unwrap_stored_keyring(&kept, inner, storage, root, None).await? {
                 Some(keyring) => keyring,
                 None => return Ok(None),
             }
@@ -116,20 +117,21 @@ async fn register_process_start(
     let nonces = Nonces::new(keyring.allocate_nonce_prefix(rng));
     let begins = marker.is_none().then_some(keyring.store);
     let bytes = keyring.wrap(nonces.next())?;
-    let replaced = keeper.replace(KeyringChange { bytes, former, begins, is_news: false }).await?;
+    let replaced =
+        storage.replace(KeyringChange { bytes, former, begins, is_key_change: false }).await?;
     Ok(replaced.map(|edition| (CurrentKeyring { keyring, edition }, nonces)))
 }
 
 impl SealedShared {
     pub(crate) async fn open(
         inner: Arc<dyn Store>,
-        keeper: Box<dyn KeyringStorage>,
+        storage: Box<dyn KeyringStorage>,
         rng: Arc<dyn Rng>,
         root: Arc<dyn RootKey>,
     ) -> Result<Self, SealError> {
         let mut tries = 0;
         let (held, nonces) = loop {
-            match register_process_start(&*inner, &*keeper, &*rng, &*root).await? {
+            match register_process_start(&*inner, &*storage, &*rng, &*root).await? {
                 Some(taken) => break taken,
                 None if tries < TRIES_MAX => tries += 1,
                 None => return Err(CommitError::Conflict.into()),
@@ -138,19 +140,19 @@ impl SealedShared {
         let keys = held.keyring.keys.clone();
         let sealer = Arc::new(Sealer::new(keys, &held.keyring.blinding, nonces));
         let (keyring, seen_at) = (Mutex::new(held), AtomicU64::new(0));
-        let news = KeyChangeCache::default();
-        let shared = Self { inner, sealer, keeper, keyring, rng, root, seen_at, news };
+        let key_change = KeyChangeCache::default();
+        let shared = Self { inner, sealer, storage, keyring, rng, root, seen_at, key_change };
         // Apply the key changes of other nodes, and finish destructions that a crash interrupted.
         shared.begin().await?;
-        let doomed = shared.pending_destructions().await?;
-        if !doomed.is_empty() {
-            shared.destroy(&doomed, None).await?;
+        let to_destroy = shared.pending_destructions().await?;
+        if !to_destroy.is_empty() {
+            shared.destroy(&to_destroy, None).await?;
         }
         Ok(shared)
     }
 
     pub(crate) fn is_shared(&self) -> bool {
-        self.keeper.is_shared()
+        self.storage.is_shared()
     }
 
     /// Returns a snapshot and the keys needed to decrypt it.
@@ -177,11 +179,11 @@ impl SealedShared {
 
     /// The keys as of a snapshot of a shared store.
     async fn keys_at(&self, snapshot: &dyn Snapshot) -> Result<Arc<Keys>, ReadError> {
-        let news = self.news.at(snapshot).await?;
+        let key_change = self.key_change.at(snapshot).await?;
         let known = self.sealer.keys();
-        let keys = match known.are_as_of(news) {
+        let keys = match known.are_as_of(key_change) {
             true => known,
-            false => self.reload_keys(snapshot, news).await.map_err(to_read_error)?,
+            false => self.reload_keys(snapshot, key_change).await.map_err(to_read_error)?,
         };
         // Update `seen_at` after the keys. A reader that loads `seen_at` and then the keys gets
         // keys that are at least as recent as that version.
@@ -193,16 +195,16 @@ impl SealedShared {
     async fn reload_keys(
         &self,
         snapshot: &dyn Snapshot,
-        news: Versionstamp,
+        key_change: Versionstamp,
     ) -> Result<Arc<Keys>, SealError> {
         let mut held = self.keyring.lock().await;
         let known = self.sealer.keys();
-        if known.are_as_of(news) {
+        if known.are_as_of(key_change) {
             return Ok(known);
         }
         self.read(&mut held, snapshot).await?;
         let keys = held.keyring.keys.without(&pending_destructions_at(snapshot).await?);
-        Ok(self.sealer.adopt_keys(keys.with_last_change(Some((snapshot.version(), news)))))
+        Ok(self.sealer.adopt_keys(keys.with_last_change(Some((snapshot.version(), key_change)))))
     }
 
     async fn read(
@@ -210,12 +212,13 @@ impl SealedShared {
         held: &mut CurrentKeyring,
         snapshot: &dyn Snapshot,
     ) -> Result<(), SealError> {
-        if self.keeper.edition(snapshot).await? == held.edition {
+        if self.storage.edition(snapshot).await? == held.edition {
             return Ok(());
         }
-        let kept = self.keeper.read(snapshot).await?.ok_or(SealError::KeyringMissing)?;
-        let known = (&*self.root, Some(&held.keyring.wrapping));
-        let keyring = unwrap_stored_keyring(&kept, &*self.inner, &*self.keeper, known).await?;
+        let kept = self.storage.read(snapshot).await?.ok_or(SealError::KeyringMissing)?;
+        let (root, known) = (&*self.root, Some(&held.keyring.wrapping));
+        let keyring =
+            unwrap_stored_keyring(&kept, &*self.inner, &*self.storage, root, known).await?;
         let keyring = keyring.ok_or(ReadError::TooOld)?;
         *held = CurrentKeyring { keyring, edition: kept.edition };
         Ok(())
@@ -238,11 +241,12 @@ impl SealedShared {
         &self,
         held: &mut CurrentKeyring,
         keyring: Keyring,
-        is_news: bool,
+        is_key_change: bool,
     ) -> Result<bool, SealError> {
         let bytes = keyring.wrap(self.sealer.nonces.next())?;
-        let change = KeyringChange { bytes, former: held.edition.clone(), begins: None, is_news };
-        if let Some(edition) = self.keeper.replace(change).await? {
+        let change =
+            KeyringChange { bytes, former: held.edition.clone(), begins: None, is_key_change };
+        if let Some(edition) = self.storage.replace(change).await? {
             *held = CurrentKeyring { keyring, edition };
             return Ok(true);
         }
@@ -253,15 +257,15 @@ impl SealedShared {
     /// Destroys keys immediately in this process, and in the keyring as soon as it can be stored.
     async fn destroy(
         &self,
-        doomed: &[KeysToDestroy],
-        news: Option<LastKeyChange>,
+        to_destroy: &[KeysToDestroy],
+        key_change: Option<LastKeyChange>,
     ) -> Result<(), SealError> {
         let mut held = self.keyring.lock().await;
-        self.sealer.destroy(doomed, news);
+        self.sealer.destroy(to_destroy, key_change);
         let mut saved = Ok(false);
         for _ in 0..TRIES_MAX {
             let mut keyring = held.keyring.clone();
-            keyring.destroy(doomed);
+            keyring.destroy(to_destroy);
             saved = self.put(&mut held, keyring, false).await;
             if !matches!(saved, Ok(false)) {
                 break;
@@ -347,13 +351,13 @@ impl SealedShared {
             if held.keyring.wrapping.wrapped != before {
                 continue;
             }
-            let doomed = self.pending_destructions().await?;
+            let to_destroy = self.pending_destructions().await?;
             // A commit that scheduled a key for destruction may not have been awaited, so destroy
             // the pending keys here.
-            self.sealer.destroy(&doomed, None);
+            self.sealer.destroy(&to_destroy, None);
             let mut keyring = held.keyring.clone();
             keyring.wrapping = wrapping.clone();
-            keyring.destroy(&doomed);
+            keyring.destroy(&to_destroy);
             if self.put(&mut held, keyring, false).await? {
                 self.sealer.set_saved(true);
                 return Ok(wrapping.wrapped);
@@ -400,10 +404,10 @@ impl SealedShared {
                 CommitRequest { write_conflicts: vec![backwards], lane, ..<_>::default() };
             return self.inner.commit(refused);
         };
-        let doomed = std::mem::take(&mut draft.doomed);
+        let to_destroy = std::mem::take(&mut draft.to_destroy);
         if self.is_shared() && draft.needs_keys {
             depend_on_keys(&mut request, seen_at);
-            request.mutations.extend((!doomed.is_empty()).then(key_change_mutation));
+            request.mutations.extend((!to_destroy.is_empty()).then(key_change_mutation));
         }
         let committed = self.inner.commit(request);
         let shared = Arc::clone(self);
@@ -412,8 +416,8 @@ impl SealedShared {
             // Hold the keys until the commit completes: a key rotation waits until the former keys
             // are no longer referenced (see `rotation`).
             drop(keys);
-            if !doomed.is_empty() {
-                shared.finish(&committed, doomed).await;
+            if !to_destroy.is_empty() {
+                shared.finish(&committed, to_destroy).await;
             }
             committed
         })
@@ -423,17 +427,17 @@ impl SealedShared {
     /// returned (KEY-1). Failures here do not affect the commit, which also contains other writes.
     /// After a failure the keyring is written later, and after a crash the destruction rows show
     /// which keys to destroy.
-    async fn finish(&self, committed: &Result<Committed, CommitError>, doomed: Vec<KeysToDestroy>) {
+    async fn finish(&self, committed: &Result<Committed, CommitError>, keys: Vec<KeysToDestroy>) {
         let destroyed = match committed {
             Ok(committed) => {
-                let news = (committed.version, committed.versionstamp);
-                let news = self.is_shared().then_some(news);
-                let destroyed = self.destroy(&doomed, news).await;
+                let key_change = (committed.version, committed.versionstamp);
+                let key_change = self.is_shared().then_some(key_change);
+                let destroyed = self.destroy(&keys, key_change).await;
                 self.seen_at.fetch_max(committed.version, Ordering::AcqRel);
                 destroyed
             }
             Err(CommitError::UnknownResult { .. }) => match self.pending_destructions().await {
-                Ok(doomed) => self.destroy(&doomed, None).await,
+                Ok(to_destroy) => self.destroy(&to_destroy, None).await,
                 Err(error) => Err(error),
             },
             Err(_) => return,

@@ -53,8 +53,8 @@ impl SealedSnapshot {
         if is_data_key(key) {
             // Every record has an encryption key, so a data key row is always returned. This tells
             // the caller that there is a key to destroy.
-            let says = if self.sealer.is_unsaved() { KEYS_UNSAVED } else { b"" };
-            return Ok(Some(Bytes::from_static(says)));
+            let message = if self.sealer.is_unsaved() { KEYS_UNSAVED } else { b"" };
+            return Ok(Some(Bytes::from_static(message)));
         }
         let (mut place, mut texts) = (Vec::with_capacity(2 * key.len() + 16), Vec::new());
         self.sealer
@@ -167,8 +167,8 @@ impl OfflineInspection {
         folder: PathBuf,
         root: &dyn RootKey,
     ) -> Result<Arc<dyn Snapshot>, SealError> {
-        let keeper = KeyringFile { disk, folder, store: None };
-        let keyring = match keeper.read(&*files).await? {
+        let storage = KeyringFile { disk, folder, store: None };
+        let keyring = match storage.read(&*files).await? {
             Some(kept) => Some(Keyring::unwrap(&kept.bytes, root, None).await?),
             None => None,
         };

@@ -101,8 +101,8 @@ impl SealedStore {
         outside: SealingEnvironment,
     ) -> Result<Self, SealError> {
         let SealingEnvironment { rng, root, keyring } = outside;
-        let keeper = keyring.into_storage(&inner);
-        Ok(Self { shared: Arc::new(SealedShared::open(inner, keeper, rng, root).await?) })
+        let storage = keyring.into_storage(&inner);
+        Ok(Self { shared: Arc::new(SealedShared::open(inner, storage, rng, root).await?) })
     }
 
     /// Whether other nodes have the same keyring.

@@ -99,8 +99,11 @@ fn signing_is_stable() {
 
 #[test]
 fn debug_does_not_show_the_secret() {
-    let shown = format!("{:?}", HeadSigner::new(&[0xab; 32]));
-    assert!(shown.starts_with("HeadSigner") && !shown.contains("171, 171"), "{shown}");
+    let debug_text = format!("{:?}", HeadSigner::new(&[0xab; 32]));
+    assert!(
+        debug_text.starts_with("HeadSigner") && !debug_text.contains("171, 171"),
+        "{debug_text}"
+    );
 }
 
 #[test]
@@ -147,7 +150,7 @@ fn heads_with_wrong_shard_or_row_key_are_reported() {
     log.heads[0].0 = 9;
     let report = log.verify();
     assert_eq!(kinds(&report), [(FindingKind::HeadPlace, 9)]);
-    assert_eq!(report.heads_checked, 2, "a signed head counts wherever it lies");
+    assert_eq!(report.heads_checked, 2, "a signed head is checked wherever it is stored");
 }
 
 #[test]

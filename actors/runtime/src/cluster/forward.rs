@@ -52,8 +52,11 @@ impl Node {
         let Some(forward) = self.peers.forward() else {
             return self.submit_standalone(pending).await;
         };
-        let names = (&pending.envelope.header.source, pending.entity());
-        let ticket = self.peers.order.enter(names, pending.attachments.once)?;
+        let ticket = self.peers.order.enter(
+            &pending.envelope.header.source,
+            pending.entity(),
+            pending.attachments.once,
+        )?;
         let ticket = ticket.as_ref();
         let is_first = ticket.is_none_or(|ticket| ticket.turn(CommandDestination::Here).is_ok());
         let mut returned = RetryCommand { pending, is_unsure: false };
@@ -194,8 +197,8 @@ impl Node {
                     }
                 };
                 encoded = Some(Bytes::clone(&call));
-                let asked = forward.call(hash, call, backoff.remaining_ms()).await;
-                let tried = asked.map(|answer| remote::decode_submit_response::<E>(&answer));
+                let remote_call = forward.call(hash, call, backoff.remaining_ms()).await;
+                let tried = remote_call.map(|answer| remote::decode_submit_response::<E>(&answer));
                 *is_unsure |=
                     matches!(tried, Err(ForwardError::Lost) | Ok(Err(SubmitError::OutcomeUnknown)));
                 if let Some(result) = final_result(tried, may_repeat) {
@@ -229,8 +232,8 @@ impl Node {
                     None => Bytes::from(encode()?),
                 };
                 encoded = Some(Bytes::clone(&call));
-                let asked = forward.call(hash, call, backoff.remaining_ms()).await;
-                asked.map(|answer| remote::decode_record_response(&answer))
+                let remote_call = forward.call(hash, call, backoff.remaining_ms()).await;
+                remote_call.map(|answer| remote::decode_record_response(&answer))
             };
             if let Some(result) = final_result(tried, false) {
                 return result;

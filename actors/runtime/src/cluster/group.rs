@@ -66,7 +66,7 @@ pub struct Group {
     elsewhere: Vec<RemoteMember>,
     last: Option<EntityId>,
     /// A requested hold that may already have started on another node.
-    asking: Option<RemoteHold>,
+    pending_hold: Option<RemoteHold>,
     /// The deadline for holding all members. Set once the group has a remote member.
     deadline: Option<Instant>,
 }
@@ -94,7 +94,7 @@ impl Group {
             units: Vec::new(),
             verdicts: Vec::new(),
             elsewhere: Vec::new(),
-            asking: None,
+            pending_hold: None,
             last: None,
             deadline: None,
         }
@@ -209,17 +209,18 @@ impl Group {
                 let hold = node.core.marks.fresh_name();
                 let call =
                     remote::encode_prepare::<E>(&hold, &pending.envelope, &pending.attachments)?;
-                self.asking = Some((entity.hash(), hold.clone()));
+                self.pending_hold = Some((entity.hash(), hold.clone()));
                 let wait_ms = backoff.remaining_ms();
-                let asked = forward.call(entity.hash(), Bytes::from(call), wait_ms).await;
-                let tried = asked.map(|answer| remote::decode_prepared::<E>(&answer, &entity));
-                let asking = self.asking.take();
+                let remote_call = forward.call(entity.hash(), Bytes::from(call), wait_ms).await;
+                let tried =
+                    remote_call.map(|answer| remote::decode_prepared::<E>(&answer, &entity));
+                let pending_hold = self.pending_hold.take();
                 if let Ok(Ok((outcome, unit))) = tried {
                     return Ok(self.add_remote_member(hold, outcome, unit, permit));
                 }
                 pending.permits.node = Some(permit);
                 if may_be_held(&tried) {
-                    let given_up = asking.into_iter().collect();
+                    let given_up = pending_hold.into_iter().collect();
                     tokio::spawn(settle::send_verdicts(
                         Arc::clone(&node),
                         given_up,
@@ -289,7 +290,7 @@ impl Drop for Group {
     fn drop(&mut self) {
         let elsewhere = std::mem::take(&mut self.elsewhere);
         let held = elsewhere.into_iter().map(|one| (one.unit.entity.hash(), one.hold));
-        let holds: Vec<RemoteHold> = held.chain(self.asking.take()).collect();
+        let holds: Vec<RemoteHold> = held.chain(self.pending_hold.take()).collect();
         if holds.is_empty() {
             return;
         }

@@ -155,6 +155,6 @@ mod tests {
         // The plan was lost after the lower half was claimed but before the upper half was.
         assert_eq!(begins(&[claimed(0, 0, half - 1)]), equal);
         let by_earlier = [&of_two[..], &[unknown(1), last]].concat();
-        assert_eq!(begins(&by_earlier), None, "nobody knows where shard 1 ends");
+        assert_eq!(begins(&by_earlier), None, "the end of shard 1 is unknown");
     }
 }

@@ -86,7 +86,8 @@ impl Order {
     /// Returns [`SubmitError::Overloaded`] if the queue is full (LIM-1).
     pub(crate) fn enter(
         self: &Arc<Self>,
-        (source, entity): (&SourceId, &EntityId),
+        source: &SourceId,
+        entity: &EntityId,
         once: bool,
     ) -> Result<Option<Ticket>, SubmitError> {
         let mut hasher = DefaultHasher::new();
@@ -193,8 +194,8 @@ mod tests {
     #[test]
     fn commands_in_a_mailbox_do_not_block_local_commands_ord_1() {
         let (order, (source, entity)) = (Arc::new(Order::default()), names());
-        let enter = |once| order.enter((&source, &entity), once).unwrap();
-        assert!(enter(false).is_none(), "a read alone waits for nobody");
+        let enter = |once| order.enter(&source, &entity, once).unwrap();
+        assert!(enter(false).is_none(), "a lone read does not wait");
         let (first, second, read) = (enter(true).unwrap(), enter(true).unwrap(), enter(false));
         assert!(
             first.turn(CommandDestination::There).is_ok()
@@ -203,7 +204,10 @@ mod tests {
         assert!(second.turn(CommandDestination::Here).is_err());
         first.set_in_mailbox(true);
         assert!(second.turn(CommandDestination::Here).is_ok());
-        assert!(second.turn(CommandDestination::There).is_err(), "the first may come back");
+        assert!(
+            second.turn(CommandDestination::There).is_err(),
+            "the first command may be resubmitted"
+        );
         assert!(read.as_ref().unwrap().turn(CommandDestination::Here).is_err());
         first.set_in_mailbox(false);
         assert!(second.turn(CommandDestination::Here).is_err());
@@ -216,7 +220,7 @@ mod tests {
     #[test]
     fn a_returned_command_waits_for_later_ones_and_detects_effects_ord_1() {
         let (order, (source, entity)) = (Arc::new(Order::default()), names());
-        let enter = || order.enter((&source, &entity), true).unwrap().unwrap();
+        let enter = || order.enter(&source, &entity, true).unwrap().unwrap();
         let (first, second, third) = (enter(), enter(), enter());
         for one in [&first, &second, &third] {
             one.set_in_mailbox(true);
@@ -238,7 +242,7 @@ mod tests {
     #[test]
     fn a_command_queue_is_bounded_lim_1() {
         let (order, (source, entity)) = (Arc::new(Order::default()), names());
-        let enter = || order.enter((&source, &entity), true);
+        let enter = || order.enter(&source, &entity, true);
         let full: Vec<_> = (0..ORDER_QUEUE_MAX).map(|_| enter().unwrap()).collect();
         assert!(matches!(enter(), Err(SubmitError::Overloaded { retry_after_ms: 1.., .. })));
         drop(full);

@@ -42,14 +42,14 @@ impl Node {
         let PrepareCall { hold, envelope, attachments } = call;
         check_names(&envelope.header)?;
         let permit = self.core.admit(attachments.urgency)?;
-        let asked = self.entities.context.holds.request_hold(&hold)?;
+        let requested = self.entities.context.holds.request_hold(&hold)?;
         let pending = PendingCommand::<E>::new(envelope, attachments, Some(permit));
         let (entity, (reply, settled)) = (pending.entity().clone(), oneshot::channel());
         let (held, is_held) = oneshot::channel();
         let request = Box::new(HoldRequest { name: hold.clone(), pending, reply, held });
         self.entities.hand_over(&entity, EntityMessage::Hold(request)).await?;
         match timeout(Duration::from_millis(GROUP_PREPARE_MS_MAX), is_held).await {
-            Ok(Ok(HeldMember { unit, outcome, verdict })) => match asked.hold(verdict) {
+            Ok(Ok(HeldMember { unit, outcome, verdict })) => match requested.hold(verdict) {
                 true => Ok(Prepared { outcome, unit }),
                 false => Err(SubmitError::OutcomeUnknown),
             },

@@ -141,7 +141,7 @@ impl Pipeline {
         if self.in_flight.is_empty() {
             for closed in self.closing.drain(..) {
                 // The caller that closed the shard may have stopped waiting.
-                let _is_heard = closed.send(()).is_ok();
+                let _is_delivered = closed.send(()).is_ok();
             }
         }
         if self.may_start() {
@@ -152,14 +152,14 @@ impl Pipeline {
         if self.is_closed && self.in_flight.is_empty() && self.waiting.is_empty() {
             return false;
         }
-        let room = COMMIT_QUEUE_UNITS_MAX.saturating_sub(self.waiting.len());
+        let free = COMMIT_QUEUE_UNITS_MAX.saturating_sub(self.waiting.len());
         let mut arrived = Vec::new();
         tokio::select! {
             biased;
             Some(ended) = self.in_flight.next(), if !self.in_flight.is_empty() => {
                 self.settle(ended);
             }
-            count = self.queue.recv_many(&mut arrived, room), if room > 0 && !self.is_closed => {
+            count = self.queue.recv_many(&mut arrived, free), if free > 0 && !self.is_closed => {
                 self.is_closed = count == 0;
             }
         }
@@ -176,7 +176,7 @@ impl Pipeline {
                 let (held, log) = *opened;
                 self.parts.logs.add(held.shard, log);
                 self.ownership.add(held);
-                let _is_heard = done.send(()).is_ok();
+                let _is_delivered = done.send(()).is_ok();
             }
             Request::Close(shard, done) => {
                 self.ownership.remove(shard);
@@ -259,8 +259,9 @@ impl Pipeline {
         let works = self.take_batch();
         let works = self.reject_unowned(works);
         let shards = touched_shards(&works, &self.parts.served);
-        let asked = BatchReads { keys: precondition_keys(&works), guards: guards(&works), shards };
-        match self.assemble(asked).await {
+        let requested =
+            BatchReads { keys: precondition_keys(&works), guards: guards(&works), shards };
+        match self.assemble(requested).await {
             Ok((batch, lost)) => {
                 for shard in lost {
                     self.handle_lost_shard(shard);
@@ -305,7 +306,7 @@ impl Pipeline {
         if let Some(held) = self.ownership.remove(shard) {
             // The send can fail only during shutdown, when the channel has no receiver: the channel
             // has capacity for every shard.
-            let _is_heard = self.parts.lost.try_send(held).is_ok();
+            let _is_delivered = self.parts.lost.try_send(held).is_ok();
         }
     }
 
@@ -313,11 +314,11 @@ impl Pipeline {
     /// after a failure, the audit logs.
     async fn assemble(
         &mut self,
-        asked: BatchReads,
+        requested: BatchReads,
     ) -> Result<(Batch, Vec<ShardId>), CommitFailure> {
         let parts = &mut self.parts;
         let snapshot = parts.store.begin().await.map_err(read_failure)?;
-        let BatchReads { keys, guards, shards } = asked;
+        let BatchReads { keys, guards, shards } = requested;
         let (present, stale, owners) = futures::try_join!(
             presence(&*snapshot, &self.written, keys),
             stale(&*snapshot, &guards),

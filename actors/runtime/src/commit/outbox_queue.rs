@@ -16,7 +16,7 @@ use crate::limits::{OUTBOX_LANE_MAX, OUTBOX_LANES};
 pub(crate) struct OutboxQueue {
     lanes: Arc<Vec<Lane>>,
     overflowed: Arc<AtomicBool>,
-    asked: Arc<Notify>,
+    requested: Arc<Notify>,
 }
 
 /// A delivery lane, and whether it has missed any stored messages. If it has, new messages are also
@@ -76,7 +76,7 @@ pub(crate) fn lanes() -> (OutboxQueue, OutboxLanes) {
     let handle = OutboxQueue {
         lanes: Arc::new(senders),
         overflowed: Arc::new(AtomicBool::new(false)),
-        asked: Arc::default(),
+        requested: Arc::default(),
     };
     (handle, OutboxLanes(receivers))
 }
@@ -96,7 +96,7 @@ impl OutboxQueue {
 
     /// Waits until a sweep is requested.
     pub(crate) async fn sweep_requested(&self) {
-        self.asked.notified().await;
+        self.requested.notified().await;
     }
 
     /// Returns whether a sweep is needed, and clears the flag.
@@ -111,7 +111,7 @@ impl OutboxQueue {
 
     fn sweep_soon(&self) {
         self.set_overflowed();
-        self.asked.notify_one();
+        self.requested.notify_one();
     }
 
     /// Queues a message. If the lane is full, the message is not lost, because a sweep finds it in
@@ -210,7 +210,7 @@ mod tests {
         sweep.finish();
         outbox.offer(send(most + 3));
         assert_eq!(taken(&mut lanes, &outbox), sent(most..most + 2), "not all of it was found");
-        assert!(outbox.overflowed.load(Ordering::Acquire), "so somebody looks again");
+        assert!(outbox.overflowed.load(Ordering::Acquire), "another scan is requested");
         let mut sweep = Sweep::new(&outbox);
         (most + 2..most + 4).for_each(|sequence| sweep.offer(send(sequence)));
         sweep.finish();

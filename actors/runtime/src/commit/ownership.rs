@@ -222,13 +222,13 @@ mod tests {
     #[test]
     fn a_claim_needs_a_higher_epoch_or_existing_ownership_own_1() {
         let stored = (Epoch(5), "a".to_owned());
-        let judged = |wanted, node| epoch_for_claim(ShardId(3), Some(&stored), wanted, node);
-        assert_eq!(judged(None, "b"), Ok(Epoch(6)));
-        assert_eq!(judged(Some(Epoch(7)), "b"), Ok(Epoch(7)));
-        assert_eq!(judged(Some(Epoch(5)), "a"), Ok(Epoch(5)));
+        let claim_epoch = |wanted, node| epoch_for_claim(ShardId(3), Some(&stored), wanted, node);
+        assert_eq!(claim_epoch(None, "b"), Ok(Epoch(6)));
+        assert_eq!(claim_epoch(Some(Epoch(7)), "b"), Ok(Epoch(7)));
+        assert_eq!(claim_epoch(Some(Epoch(5)), "a"), Ok(Epoch(5)));
         let refused = Err(SubmitError::NotServed { shard: Some(3) });
-        assert_eq!(judged(Some(Epoch(5)), "b"), refused);
-        assert_eq!(judged(Some(Epoch(4)), "a"), refused);
+        assert_eq!(claim_epoch(Some(Epoch(5)), "b"), refused);
+        assert_eq!(claim_epoch(Some(Epoch(4)), "a"), refused);
         assert_eq!(epoch_for_claim(ShardId(3), None, None, "a"), Ok(Epoch(1)));
         assert_eq!(epoch_for_claim(ShardId(3), None, Some(Epoch(9)), "a"), Ok(Epoch(9)));
     }

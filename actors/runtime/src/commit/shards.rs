@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(served.shard_of(u64::MAX), Some(ShardId(2)));
         served.close(ShardId(4));
         assert_eq!(served.admit(150), Err(SubmitError::NotServed { shard: Some(4) }));
-        assert_eq!(served.shard_of(150), Some(ShardId(4)), "what began is finished");
+        assert_eq!(served.shard_of(150), Some(ShardId(4)), "started work is finished");
         assert_eq!(served.open_shards(), [ShardId(2)]);
         served.remove(ShardId(4));
         assert_eq!((served.shard_of(150), served.admit(150)), (None, elsewhere));

@@ -133,9 +133,9 @@ async fn of_device(
     bytes: &mut usize,
 ) -> Result<Vec<Observation>, SubmitError> {
     let at = record.recorded_at.unix_micros();
-    let sought = (search_parameter_id(OBSERVATION, ""), IndexLookup::Changed);
+    let lookup = (search_parameter_id(OBSERVATION, ""), IndexLookup::Changed);
     let mut rows =
-        SearchIndexCursor::new(device.tenant(), sought, (at, at + 1), (Direction::Forth, None));
+        SearchIndexCursor::new(device.tenant(), lookup, (at, at + 1), (Direction::Forth, None));
     let mut ids = Vec::new();
     while rows.peek(snapshot, PAGE_ITEMS_MAX).await?.is_some() {
         let version = Some(StoredAs::Version(record.sequence));

@@ -56,18 +56,18 @@ impl<'a> AccessRequest<'a> {
 pub(crate) struct AccessControl {
     clock: Arc<dyn Clock>,
     /// The policy evaluator.
-    judge: OnceLock<Arc<dyn PolicyEvaluator>>,
+    evaluator: OnceLock<Arc<dyn PolicyEvaluator>>,
 }
 
 impl AccessControl {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, judge: OnceLock::new() }
+        Self { clock, evaluator: OnceLock::new() }
     }
 
     /// Installs the policy evaluator. Call this once, before serving requests.
-    pub(crate) fn set_policy_evaluator(&self, judge: Arc<dyn PolicyEvaluator>) {
+    pub(crate) fn set_policy_evaluator(&self, evaluator: Arc<dyn PolicyEvaluator>) {
         // A second call would be a wiring error. The first evaluator is kept.
-        let _is_first = self.judge.set(judge);
+        let _is_first = self.evaluator.set(evaluator);
     }
 
     fn now(&self) -> Timestamp {
@@ -78,7 +78,8 @@ impl AccessControl {
     pub(crate) fn check(
         &self,
         request: AccessRequest<'_>,
-        (entity, note): (&EntityId, &AuditNote),
+        entity: &EntityId,
+        note: &AuditNote,
         facts: impl FnOnce() -> Facts,
     ) -> Result<(), Rejection> {
         let nothing = Grant::default();
@@ -89,11 +90,11 @@ impl AccessControl {
         };
         let denied =
             || Rejection::denied(ErrorCode::AccessDenied, "no policy allows this", note.clone());
-        let judge = self.judge.get();
-        if judge.is_some() && grant.tenant != *entity.tenant() {
+        let evaluator = self.evaluator.get();
+        if evaluator.is_some() && grant.tenant != *entity.tenant() {
             return Err(denied());
         }
-        if judge.is_none() && note.action != AuditAction::Read {
+        if evaluator.is_none() && note.action != AuditAction::Read {
             return Ok(());
         }
         let mut facts = facts();
@@ -102,9 +103,9 @@ impl AccessControl {
             // the data that they hide is removed from the response.
             facts.labels.clear();
         }
-        let consent = self.is_consented(request, grant, (entity, note), &facts);
-        let Some(judge) = judge else { return consent.map(|_| ()).ok_or_else(denied) };
-        let ask = AuthorizationRequest {
+        let consent = self.is_consented(request, grant, entity, note, &facts);
+        let Some(evaluator) = evaluator else { return consent.map(|_| ()).ok_or_else(denied) };
+        let authorization = AuthorizationRequest {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -114,8 +115,9 @@ impl AccessControl {
             facts: &facts,
             consent: consent.unwrap_or(ConsentDecision::Unstated),
         };
-        let is_consented = consent.is_some() || is_source_system_write(judge.as_ref(), &ask);
-        if is_consented && judge.allows(&ask) { Ok(()) } else { Err(denied()) }
+        let is_consented =
+            consent.is_some() || is_source_system_write(evaluator.as_ref(), &authorization);
+        if is_consented && evaluator.allows(&authorization) { Ok(()) } else { Err(denied()) }
     }
 
     /// Returns whether the caller may read only a patient's critical alerts: a critical alert is
@@ -129,7 +131,7 @@ impl AccessControl {
         let note = AuditNote::new(AuditAction::Read, READ_ALERTS);
         let has_critical_alert = facts.has_critical_alert;
         let facts = || Facts { has_critical_alert: false, ..facts };
-        has_critical_alert && self.check(request, (entity, &note), facts).is_err()
+        has_critical_alert && self.check(request, entity, &note, facts).is_err()
     }
 
     /// Denies a consent change if the existing consents deny the caller, even with break-glass
@@ -158,11 +160,11 @@ impl AccessControl {
             now: self.now(),
         };
         let consent = consent::decide_consent_change(&facts.consents, &look).ok_or_else(denied)?;
-        let Some(judge) = self.judge.get() else { return Ok(()) };
+        let Some(evaluator) = self.evaluator.get() else { return Ok(()) };
         if grant.tenant != *entity.tenant() {
             return Err(denied());
         }
-        let ask = AuthorizationRequest {
+        let authorization = AuthorizationRequest {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -172,7 +174,7 @@ impl AccessControl {
             facts,
             consent,
         };
-        if judge.allows(&ask) { Ok(()) } else { Err(denied()) }
+        if evaluator.allows(&authorization) { Ok(()) } else { Err(denied()) }
     }
 
     /// Returns the consent decision for an access, or `None` if consent denies it and there is no
@@ -181,12 +183,13 @@ impl AccessControl {
         &self,
         request: AccessRequest<'_>,
         grant: &Grant,
-        access: (&EntityId, &AuditNote),
+        entity: &EntityId,
+        note: &AuditNote,
         facts: &Facts,
     ) -> Option<ConsentDecision> {
         let is_emergency = grant.is_emergency
             || (request.authority.is_unproven() && request.purpose == EMERGENCY_PURPOSE);
-        let stance = self.consent(request, grant, access, facts);
+        let stance = self.consent(request, grant, entity, note, facts);
         (stance != ConsentDecision::Deny || is_emergency).then_some(stance)
     }
 
@@ -196,7 +199,8 @@ impl AccessControl {
         &self,
         request: AccessRequest<'_>,
         grant: &Grant,
-        (entity, note): (&EntityId, &AuditNote),
+        entity: &EntityId,
+        note: &AuditNote,
         facts: &Facts,
     ) -> ConsentDecision {
         if facts.consents.is_empty() {
@@ -245,7 +249,7 @@ impl AccessControl {
     ) -> Vec<String> {
         let is_withheld = |facts: Facts| {
             let note = AuditNote::new(AuditAction::Read, "labelled");
-            self.check(request, (entity, &note), || facts).is_err()
+            self.check(request, entity, &note, || facts).is_err()
         };
         let parts = E::labelled_parts(state).into_iter();
         parts.filter_map(|(name, facts)| is_withheld(facts).then_some(name)).collect()
@@ -260,10 +264,12 @@ impl AccessControl {
         request: AccessRequest<'_>,
         entity: &EntityId,
     ) -> Option<Authority> {
-        let (Authority::Granted(grant), Some(judge)) = (request.authority, self.judge.get()) else {
+        let (Authority::Granted(grant), Some(evaluator)) =
+            (request.authority, self.evaluator.get())
+        else {
             return None;
         };
-        let ask = AuthorizationRequest {
+        let authorization = AuthorizationRequest {
             principal: request.principal,
             grant,
             purpose: request.purpose,
@@ -273,7 +279,7 @@ impl AccessControl {
             facts: &Facts { facilities: grant.facilities.clone(), ..Facts::default() },
             consent: ConsentDecision::Unstated,
         };
-        if is_source_system_write(judge.as_ref(), &ask) {
+        if is_source_system_write(evaluator.as_ref(), &authorization) {
             return None;
         }
         let grant = Grant { scopes: None, fhir_records: None, ..Grant::clone(grant) };
@@ -289,23 +295,29 @@ fn reads_critical_alert(note: &AuditNote, facts: &Facts) -> bool {
 /// result that is missing from the record endangers the patient. A source system is a principal
 /// with the system role or, under a site's own policies, a principal that is not allowed to read
 /// patients at all.
-fn is_source_system_write(judge: &dyn PolicyEvaluator, ask: &AuthorizationRequest<'_>) -> bool {
-    if ask.action == AuditAction::Read || ask.operation == ERASE {
+fn is_source_system_write(
+    evaluator: &dyn PolicyEvaluator,
+    authorization: &AuthorizationRequest<'_>,
+) -> bool {
+    if authorization.action == AuditAction::Read || authorization.operation == ERASE {
         return false;
     }
     // Ignore app scopes. Otherwise the user of a write-only app would be mistaken for a source
     // system.
-    let grant = Grant { scopes: None, ..ask.grant.clone() };
+    let grant = Grant { scopes: None, ..authorization.grant.clone() };
     let may_read = |purpose: &str| {
-        judge.allows(&AuthorizationRequest {
+        evaluator.allows(&AuthorizationRequest {
             grant: &grant,
             purpose,
             action: AuditAction::Read,
             operation: "show",
-            facts: &Facts { facilities: ask.facts.facilities.clone(), ..Facts::default() },
+            facts: &Facts {
+                facilities: authorization.facts.facilities.clone(),
+                ..Facts::default()
+            },
             consent: ConsentDecision::Permit,
-            ..*ask
+            ..*authorization
         })
     };
-    grant.has_role(SYSTEM_ROLE) || !(may_read(ask.purpose) || may_read("TREAT"))
+    grant.has_role(SYSTEM_ROLE) || !(may_read(authorization.purpose) || may_read("TREAT"))
 }

@@ -400,8 +400,13 @@ impl<E: Entity> Decider<E> {
             return Vec::new();
         }
         let entity = &self.residency.entity;
-        let place = (self.sequence + 1, now, node.core.generation.number());
-        let mut rows = self.line.rows::<E>(entity, place, events);
+        let mut rows = self.line.rows::<E>(
+            entity,
+            self.sequence + 1,
+            now,
+            node.core.generation.number(),
+            events,
+        );
         rows.extend(live::changed_row::<E>(entity, &self.state, &mut self.live_row));
         rows
     }

@@ -33,7 +33,7 @@ pub(crate) enum Verdict {
 
 enum Hold {
     /// The request was sent to the entity's actor, which has not decided yet.
-    Asked,
+    Requested,
     /// The entity waits for the verdict.
     Held(oneshot::Sender<Verdict>),
     /// This node is committing the group, which happens at most once.
@@ -106,7 +106,7 @@ impl Holds {
         if table.holds.len() >= GROUP_HOLDS_MAX {
             return Err(held_too_long());
         }
-        table.holds.insert(name.to_owned(), Hold::Asked);
+        table.holds.insert(name.to_owned(), Hold::Requested);
         Ok(PendingHold { holds: self, name, is_held: false })
     }
 
@@ -115,9 +115,11 @@ impl Holds {
     pub(crate) fn settle(&self, name: &str, verdict: Verdict) {
         let mut table = self.table();
         table.record_finished(name);
-        if let Some(Hold::Held(told) | Hold::Committing(told)) = table.holds.remove(name) {
+        if let Some(Hold::Held(verdict_tx) | Hold::Committing(verdict_tx)) =
+            table.holds.remove(name)
+        {
             // An entity that has stopped waiting reads the outcome from the store.
-            let _is_heard = told.send(verdict).is_ok();
+            let _is_delivered = verdict_tx.send(verdict).is_ok();
         }
     }
 
@@ -132,11 +134,11 @@ impl Holds {
     pub(crate) fn begin_commit(&self, name: &str) -> bool {
         let mut table = self.table();
         match table.holds.remove(name) {
-            Some(Hold::Held(told)) => {
-                table.holds.insert(name.to_owned(), Hold::Committing(told));
+            Some(Hold::Held(verdict_tx)) => {
+                table.holds.insert(name.to_owned(), Hold::Committing(verdict_tx));
                 true
             }
-            Some(other @ (Hold::Asked | Hold::Committing(_))) => {
+            Some(other @ (Hold::Requested | Hold::Committing(_))) => {
                 table.holds.insert(name.to_owned(), other);
                 false
             }
@@ -148,13 +150,13 @@ impl Holds {
 impl PendingHold<'_> {
     /// Registers the entity to receive the verdict. Returns `false` if the verdict has already
     /// arrived.
-    pub(crate) fn hold(mut self, told: oneshot::Sender<Verdict>) -> bool {
+    pub(crate) fn hold(mut self, verdict_tx: oneshot::Sender<Verdict>) -> bool {
         let mut table = self.holds.table();
         let Some(hold) = table.holds.get_mut(self.name) else {
-            let _is_heard = told.send(Verdict::GivenUp).is_ok();
+            let _is_delivered = verdict_tx.send(Verdict::GivenUp).is_ok();
             return false;
         };
-        *hold = Hold::Held(told);
+        *hold = Hold::Held(verdict_tx);
         self.is_held = true;
         true
     }
@@ -175,8 +177,8 @@ mod tests {
     #[test]
     fn a_verdict_is_sent_once_and_a_name_is_used_once_once_1() {
         let holds = Holds::default();
-        let (told, mut heard) = oneshot::channel();
-        assert!(holds.request_hold("a:1:1").unwrap().hold(told));
+        let (verdict_tx, mut heard) = oneshot::channel();
+        assert!(holds.request_hold("a:1:1").unwrap().hold(verdict_tx));
         assert_eq!(holds.request_hold("a:1:1").err(), Some(SubmitError::OutcomeUnknown));
         assert!(holds.begin_commit("a:1:1"));
         assert!(!holds.begin_commit("a:1:1"), "a group commits once");
@@ -190,10 +192,10 @@ mod tests {
     #[test]
     fn a_hold_aborted_before_it_starts_is_never_held() {
         let holds = Holds::default();
-        let asked = holds.request_hold("a:1:1").unwrap();
+        let requested = holds.request_hold("a:1:1").unwrap();
         holds.settle("a:1:1", Verdict::GivenUp);
-        let (told, mut heard) = oneshot::channel();
-        assert!(!asked.hold(told));
+        let (verdict_tx, mut heard) = oneshot::channel();
+        assert!(!requested.hold(verdict_tx));
         assert_eq!(heard.try_recv(), Ok(Verdict::GivenUp));
         // The verdict arrives before the request.
         holds.settle("a:1:2", Verdict::GivenUp);
@@ -209,8 +211,8 @@ mod tests {
         let names: Vec<_> = (0..GROUP_HOLDS_MAX).map(|number| format!("a:1:{number}")).collect();
         let mut heard = Vec::new();
         for name in &names {
-            let (told, hears) = oneshot::channel();
-            assert!(holds.request_hold(name).unwrap().hold(told));
+            let (verdict_tx, hears) = oneshot::channel();
+            assert!(holds.request_hold(name).unwrap().hold(verdict_tx));
             heard.push(hears);
         }
         assert!(matches!(holds.request_hold("b").err(), Some(SubmitError::Overloaded { .. })));

@@ -54,7 +54,7 @@ pub struct ActorRegistry<E: Entity> {
     parts: Vec<Mutex<Part<E>>>,
     /// The total number of entities in all partitions.
     resident: AtomicUsize,
-    room: ResidencyLimits,
+    capacity: ResidencyLimits,
     /// Notified when the number of resident entities exceeds the target.
     pressed: Notify,
     /// The entities that moka has evicted, which are candidates for passivation.
@@ -114,9 +114,9 @@ impl<E: Entity> ActorRegistry<E> {
     pub(crate) fn new(core: &Core) -> Self {
         let config = &core.config;
         let (candidates, evicted) = mpsc::channel(PASSIVATION_QUEUE_MAX);
-        let room = ResidencyLimits::new(config);
+        let capacity = ResidencyLimits::new(config);
         let policy = Cache::builder()
-            .max_capacity(room.kept)
+            .max_capacity(capacity.kept)
             .time_to_idle(Duration::from_secs(config.idle_seconds_max))
             .eviction_listener(move |entity: Arc<EntityId>, (), cause| {
                 // A full queue is harmless, because the sweep finds resident entities that have no
@@ -129,7 +129,7 @@ impl<E: Entity> ActorRegistry<E> {
         Self {
             parts: (0..PARTS).map(|_| Mutex::new(BTreeMap::new())).collect(),
             resident: AtomicUsize::new(0),
-            room,
+            capacity,
             pressed: Notify::new(),
             evicted: Mutex::new(Some(evicted)),
             policy,
@@ -157,7 +157,7 @@ impl<E: Entity> ActorRegistry<E> {
 
     /// Returns the maximum number of resident entities.
     pub(crate) const fn max_residents(&self) -> usize {
-        self.room.most
+        self.capacity.most
     }
 
     /// Counts the entities in all partitions. The result must always equal [`ActorRegistry::len`].
@@ -179,7 +179,7 @@ impl<E: Entity> ActorRegistry<E> {
 
     /// Returns the number of resident entities above the target.
     pub(crate) fn excess(&self) -> usize {
-        self.len().saturating_sub(self.room.wanted)
+        self.len().saturating_sub(self.capacity.wanted)
     }
 
     /// Waits until the number of resident entities exceeds the target.
@@ -222,9 +222,9 @@ impl<E: Entity> ActorRegistry<E> {
 
     /// Increments the resident count, unless it is at the limit.
     fn reserve_resident_slot(&self) -> Result<(), SubmitError> {
-        let one_more = |count: usize| (count < self.room.most).then_some(count + 1);
+        let one_more = |count: usize| (count < self.capacity.most).then_some(count + 1);
         let taken = self.resident.fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more);
-        if taken.is_ok_and(|before| before < self.room.wanted) {
+        if taken.is_ok_and(|before| before < self.capacity.wanted) {
             return Ok(());
         }
         self.pressed.notify_one();

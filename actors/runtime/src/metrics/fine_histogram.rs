@@ -84,8 +84,8 @@ mod tests {
     #[test]
     fn a_duration_is_reported_within_seven_percent() {
         for micros in [17, 250, 1_999, 6_800, 48_000, 1_000_000, 60_000_000] {
-            let shown = micros_of(bucket_of(micros));
-            assert!(shown.abs_diff(micros) * 100 <= micros * 7, "{micros} {shown}");
+            let reported = micros_of(bucket_of(micros));
+            assert!(reported.abs_diff(micros) * 100 <= micros * 7, "{micros} {reported}");
         }
         assert_eq!((bucket_of(0), bucket_of(u64::MAX)), (0, BUCKETS - 1));
     }

@@ -231,17 +231,17 @@ impl DayUpdates<'_> {
     }
 
     async fn write(self, transaction: &mut Transaction) -> Result<(), SubmitError> {
-        let mut begun = None;
+        let mut started = None;
         for ((tenant, number, who), day) in self.days {
             // When the first row of a day is written, clear the expired days.
-            if begun.as_ref() != Some(&(tenant.clone(), number)) {
+            if started.as_ref() != Some(&(tenant.clone(), number)) {
                 let today = KeyRange::prefix(&day_prefix(&tenant, number));
                 let page = self.snapshot.range(RangeQuery::forward(today, 1)).await?;
                 let old = number - DAYS_RETAINED - DAYS_CLEARED..number - DAYS_RETAINED;
                 for old in old.filter(|_| page.items.is_empty()) {
                     transaction.clear_range(KeyRange::prefix(&day_prefix(&tenant, old)));
                 }
-                begun = Some((tenant.clone(), number));
+                started = Some((tenant.clone(), number));
             }
             let row = rmp_serde::to_vec(&day).map_err(|_| corrupt_day_error())?;
             transaction.set(row_key((&tenant, number, who.as_str())), row);

@@ -116,7 +116,7 @@ struct RecorderState {
     /// The monotonic time at which the last minute ended.
     minute_micros: Option<u64>,
     /// The cached result and the time at which it was computed.
-    told: Option<(u64, Pace)>,
+    reported: Option<(u64, Pace)>,
 }
 
 impl CounterSample {
@@ -216,14 +216,14 @@ impl Recorder {
     pub(crate) fn pace(&self, entities: &Entities) -> Pace {
         let now = entities.core.clock.monotonic_micros();
         let recorded = self.recorded();
-        if let Some((at, told)) = &recorded.told
+        if let Some((at, reported)) = &recorded.reported
             && now.saturating_sub(*at) < AGE_MICROS_MAX
         {
-            return told.clone();
+            return reported.clone();
         }
         drop(recorded);
         let pace = self.pace_now(entities);
-        self.recorded().told = Some((now, pace.clone()));
+        self.recorded().reported = Some((now, pace.clone()));
         pace
     }
 

@@ -207,7 +207,8 @@ pub async fn newest_of_entity(
 pub async fn first_change_of_entity(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
-    (shard, indices): (u16, Range<u64>),
+    shard: u16,
+    indices: Range<u64>,
 ) -> Result<Option<TrailEntry>, SubmitError> {
     let range = entity_index_range(entity, shard, indices);
     let mut pages = Pages::new(range);

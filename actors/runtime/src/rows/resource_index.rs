@@ -176,7 +176,7 @@ pub struct SearchIndexMatch {
 /// A cursor over the index rows of one value, in sort order.
 pub struct SearchIndexCursor {
     tenant: TenantId,
-    sought: IndexLookup,
+    lookup: IndexLookup,
     prefix_bytes: usize,
     rest: Option<RangeQuery>,
     ready: std::collections::VecDeque<SearchIndexMatch>,
@@ -188,11 +188,11 @@ impl SearchIndexCursor {
     #[must_use]
     pub fn new(
         tenant: &TenantId,
-        (by, sought): (u32, IndexLookup),
+        (by, lookup): (u32, IndexLookup),
         (from, to): (i64, i64),
         (direction, after): (Direction, Option<SortPosition>),
     ) -> Self {
-        let row = match &sought {
+        let row = match &lookup {
             IndexLookup::Changed => keys::index("changed", tenant.as_str()).unsigned(u64::from(by)),
             IndexLookup::Whole(text) => parameter_prefix(tenant, by).text(text),
             IndexLookup::Begins(text) => parameter_prefix(tenant, by).text(&index_prefix(text)),
@@ -217,7 +217,7 @@ impl SearchIndexCursor {
             Direction::Back => RangeQuery::backward(range, PAGE_ITEMS_MAX),
         });
         let (tenant, prefix_bytes) = (tenant.clone(), prefix.len());
-        Self { tenant, sought, prefix_bytes, rest, ready: std::collections::VecDeque::new() }
+        Self { tenant, lookup, prefix_bytes, rest, ready: std::collections::VecDeque::new() }
     }
 
     /// Returns the next row without consuming it. Reads `wanted` rows at a time.
@@ -254,7 +254,7 @@ impl SearchIndexCursor {
     fn read(&self, row: &[u8]) -> Result<Option<SearchIndexMatch>, TupleError> {
         let mut reader = TupleReader::new(row);
         let place = (reader.signed()?, reader.unsigned()?);
-        let stored = match self.sought {
+        let stored = match self.lookup {
             IndexLookup::Changed => {
                 let number = reader.unsigned()?;
                 let is_recorded = number & 1 == 1;
@@ -270,7 +270,7 @@ impl SearchIndexCursor {
             | IndexLookup::Number => None,
         };
         let id = reader.text()?;
-        if let IndexLookup::Begins(begins) = &self.sought
+        if let IndexLookup::Begins(begins) = &self.lookup
             && !reader.text()?.starts_with(begins.as_str())
         {
             return Ok(None);

@@ -197,7 +197,7 @@ mod tests {
             (Part::default(), STATE_CACHE_BYTES_MAX / STATE_CACHE_PARTITIONS / 20);
         for number in 0..200 {
             drop(part.keep(patient(number), known(number, each)));
-            let favourite = part.get(&patient(0)).expect("looked at all the time");
+            let favourite = part.get(&patient(0)).expect("a frequently read entry stays cached");
             assert_eq!(favourite.end.sequence, 0);
         }
         assert!(part.get(&patient(1)).is_none());

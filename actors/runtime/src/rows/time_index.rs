@@ -103,7 +103,9 @@ impl JournalWatermark {
     pub(crate) fn rows<E: Entity>(
         &mut self,
         entity: &EntityId,
-        (first, recorded_at, generation): (u64, Timestamp, u64),
+        first: u64,
+        recorded_at: Timestamp,
+        generation: u64,
         events: &[E::Event],
     ) -> Vec<Mutation> {
         if !E::HAS_MOMENTS || events.is_empty() {

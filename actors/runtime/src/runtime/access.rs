@@ -19,8 +19,8 @@ impl Runtime {
     }
 
     /// Installs the policy evaluator. Call this once, before serving requests.
-    pub fn set_policy_evaluator(&self, judge: Arc<dyn PolicyEvaluator>) {
-        self.access().set_policy_evaluator(judge);
+    pub fn set_policy_evaluator(&self, evaluator: Arc<dyn PolicyEvaluator>) {
+        self.access().set_policy_evaluator(evaluator);
     }
 
     /// Returns whether an operation that involves no entity state, such as a listing, is allowed.
@@ -34,7 +34,7 @@ impl Runtime {
         operation: &str,
     ) -> bool {
         let note = AuditNote::new(action, operation);
-        self.access().check(request, (entity, &note), Facts::default).is_ok()
+        self.access().check(request, entity, &note, Facts::default).is_ok()
     }
 
     /// Returns whether the requester may know that an entity exists, given a state read directly
@@ -47,7 +47,7 @@ impl Runtime {
         state: &E::State,
     ) -> bool {
         let note = AuditNote::new(AuditAction::Read, "search");
-        self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
+        self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
     /// Returns whether the requester may perform a read operation, such as `fhir-read Observation`,
@@ -60,7 +60,7 @@ impl Runtime {
         operation: &str,
     ) -> bool {
         let note = AuditNote::new(AuditAction::Read, operation);
-        self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
+        self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
     /// Returns whether the requester may perform an action on data about an entity that another
@@ -73,7 +73,7 @@ impl Runtime {
         (action, operation): (AuditAction, &str),
     ) -> bool {
         let note = AuditNote::new(action, operation);
-        self.access().check(request, (entity, &note), || E::facts(entity, state)).is_ok()
+        self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
     /// Returns whether the policies allow the requester to query an entity with the given facts,
@@ -92,7 +92,7 @@ impl Runtime {
         operation: &str,
     ) -> bool {
         let note = AuditNote::new(AuditAction::Read, operation);
-        self.access().check(request, (entity, &note), || facts).is_ok()
+        self.access().check(request, entity, &note, || facts).is_ok()
     }
 
     /// Returns whether a patient's consents and record-level security labels allow the access. Used
@@ -112,9 +112,9 @@ impl Runtime {
         let note = AuditNote::new(AuditAction::Read, "query");
         let facts = E::facts(entity, state);
         if facts.labels.is_empty() {
-            return self.access().is_consented(request, grant, (entity, &note), &facts).is_some();
+            return self.access().is_consented(request, grant, entity, &note, &facts).is_some();
         }
-        self.access().check(request, (entity, &note), || facts).is_ok()
+        self.access().check(request, entity, &note, || facts).is_ok()
     }
 
     /// Returns whether the requester may merge or unmerge a record. A user must be able to see the

@@ -45,9 +45,9 @@ async fn a_coordinator_that_dies_before_the_commit_is_not_waited_for_live_1() {
     // The coordinator sends nothing more, not even an abort.
     cluster.rule(|_| Way::LosesCall);
     let _stopped = group;
-    let begun = Instant::now();
+    let started = Instant::now();
     assert_eq!(total(&cluster.nodes[1], &there).await, 0);
-    let waited = begun.elapsed();
+    let waited = started.elapsed();
     assert!(waited >= Duration::from_millis(GROUP_HOLD_MS_MAX - 100), "{waited:?}");
     assert!(waited < Duration::from_millis(GROUP_HOLD_MS_MAX + 1_000), "{waited:?}");
     assert_eq!(cluster.nodes[1].metrics().group_marks_renewed.get(), 1);
@@ -77,9 +77,9 @@ async fn a_late_prepare_call_does_not_block_the_entity_live_1() {
     cluster.open(shard_of(&there), 1).await;
     cluster.heal();
     sleep(Duration::from_millis(1_000)).await;
-    let begun = Instant::now();
+    let started = Instant::now();
     submit(&cluster.nodes[1], &there, "m", potassium(40, 2)).await.unwrap();
-    assert!(begun.elapsed() < Duration::from_millis(500), "{:?}", begun.elapsed());
+    assert!(started.elapsed() < Duration::from_millis(500), "{:?}", started.elapsed());
     cluster.is_sound().await;
 }
 
@@ -99,7 +99,7 @@ async fn a_coordinator_that_wakes_up_too_late_commits_nothing_time_1() {
         assert!(member.outcome().await.is_err());
     }
     let totals = cluster.totals(0, &patients).await;
-    assert_eq!(totals.iter().sum::<u64>(), 1, "only the command that came between");
+    assert_eq!(totals.iter().sum::<u64>(), 1, "only the intervening command is applied");
     assert_eq!(cluster.records("g", &patients).await, [0, 0]);
     // Retrying the group is not treated as a duplicate.
     let outcomes = observe(node, &patients, "g", 1).await.unwrap();
@@ -179,9 +179,9 @@ async fn a_shard_move_is_not_blocked_and_aborts_the_group() {
     let node = &cluster.nodes[0];
     let mut group = node.group();
     let members = prepare(&mut group, node, &patients, "g", 1).await.unwrap();
-    let begun = Instant::now();
+    let started = Instant::now();
     cluster.hand_over(shard_of(&there), 0).await;
-    assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
     let late = group.commit().await;
     assert!(late.as_ref().is_err_and(SubmitError::should_resubmit), "{late:?}");
     drop(members);
@@ -202,9 +202,9 @@ async fn a_shard_of_the_coordinator_that_moves_aborts_the_group() {
     let late = group.commit().await;
     assert!(late.is_err(), "OWN-1: {late:?}");
     drop(members);
-    let begun = Instant::now();
+    let started = Instant::now();
     assert_eq!(cluster.totals(1, &patients).await, [0, 0]);
-    assert!(begun.elapsed() < Duration::from_secs(1), "the other member was told");
+    assert!(started.elapsed() < Duration::from_secs(1), "the other member was notified");
     assert_eq!(total(&cluster.nodes[1], &there).await, 0);
     cluster.is_sound().await;
 }
@@ -219,9 +219,9 @@ async fn a_commit_of_unknown_result_is_looked_up_by_the_owners_ack_1() {
     cluster.world.store.fail_next_commit(CommitError::UnknownResult { reason });
     assert_eq!(group.commit().await, Err(SubmitError::OutcomeUnknown));
     drop(members);
-    let begun = Instant::now();
+    let started = Instant::now();
     assert_eq!(total(&cluster.nodes[1], &there).await, 0);
-    assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
     assert_eq!(cluster.nodes[1].metrics().group_marks_renewed.get(), 1);
     let outcomes = observe(node, &patients, "g", 1).await.unwrap();
     assert!(outcomes.iter().all(|outcome| matches!(outcome, Outcome::Done { .. })));
@@ -262,12 +262,12 @@ async fn a_cancelled_caller_does_not_interrupt_a_started_commit_once_1() {
                 tokio::task::yield_now().await;
             }
             drop(group);
-            let begun = Instant::now();
+            let started = Instant::now();
             let totals = cluster.totals(0, &patients).await;
             assert_eq!(totals[0], totals[1], "{owners:?} after {polls} polls");
-            assert!(begun.elapsed() < Duration::from_secs(1), "{polls}: {:?}", begun.elapsed());
+            assert!(started.elapsed() < Duration::from_secs(1), "{polls}: {:?}", started.elapsed());
         }
-        assert!(cluster.totals(0, &patients).await[0] > 0, "some were left behind the commit");
+        assert!(cluster.totals(0, &patients).await[0] > 0, "some were abandoned after the commit");
         // The actors' states match the store.
         let snapshot = cluster.nodes[0].snapshot().await.unwrap();
         for patient in &patients {
@@ -375,9 +375,9 @@ async fn every_message_may_be_lost_or_duplicated_once_1() {
 #[tokio::test(start_paused = true)]
 async fn an_unreachable_owner_is_waited_for() {
     let (cluster, patients, _) = two().await;
-    let begun = Instant::now();
+    let started = Instant::now();
     cluster.rule(move |_| {
-        if begun.elapsed() < Duration::from_secs(2) { Way::Unreached } else { Way::Through }
+        if started.elapsed() < Duration::from_secs(2) { Way::Unreached } else { Way::Through }
     });
     observe(&cluster.nodes[0], &patients, "g", 1).await.unwrap();
     assert_eq!(cluster.totals(0, &patients).await, [1, 1]);

@@ -49,7 +49,7 @@ fn faults(mut dice: Dice) -> impl FnMut(Call) -> Way + Send {
 }
 
 /// A submitted group: its name, its members, and whether it is known to have committed.
-type Asked = (String, Vec<EntityId>, bool);
+type SubmittedGroup = (String, Vec<EntityId>, bool);
 
 /// Submits groups with unique names through random nodes. Some are retried until they commit;
 /// others are attempted once.
@@ -58,8 +58,8 @@ async fn client(
     patients: Vec<EntityId>,
     number: u32,
     mut dice: Dice,
-) -> Vec<Asked> {
-    let mut asked = Vec::new();
+) -> Vec<SubmittedGroup> {
+    let mut submissions = Vec::new();
     for group in 0..GROUPS_EACH {
         let size = 2 + dice.index(3);
         let mut members = patients.clone();
@@ -85,7 +85,7 @@ async fn client(
             }
             sleep(Duration::from_millis(dice.throw(80))).await;
         };
-        asked.push((name, members, is_done));
+        submissions.push((name, members, is_done));
         // Submit individual commands in addition to the groups.
         let (alone, value) = (&patients[dice.index(patients.len())], value + 100_000);
         loop {
@@ -97,7 +97,7 @@ async fn client(
             sleep(Duration::from_millis(dice.throw(80))).await;
         }
     }
-    asked
+    submissions
 }
 
 async fn mover(cluster: Arc<Cluster>, mut dice: Dice) {
@@ -150,9 +150,9 @@ async fn run(seed: u64) -> (usize, usize) {
         tokio::spawn(client(Arc::clone(&cluster), patients.clone(), number, dealt()))
     });
     let clients: Vec<_> = clients.collect();
-    let mut asked = Vec::new();
+    let mut submissions = Vec::new();
     for client in clients {
-        asked.extend(client.await.unwrap());
+        submissions.extend(client.await.unwrap());
     }
     moving.abort();
     drop(moving.await);
@@ -161,7 +161,7 @@ async fn run(seed: u64) -> (usize, usize) {
     sleep(Duration::from_secs(30)).await;
     let effects = effects(&cluster, &patients).await;
     let mut done = 0;
-    for (name, members, is_done) in &asked {
+    for (name, members, is_done) in &submissions {
         let whole = members.iter().map(|member| (member.clone(), 1)).collect();
         match effects.get(name) {
             Some(effect) => assert_eq!(*effect, whole, "{name}, seed {seed}"),
@@ -170,7 +170,7 @@ async fn run(seed: u64) -> (usize, usize) {
         done += usize::from(effects.contains_key(name));
     }
     cluster.is_sound().await;
-    (done, asked.len() - done)
+    (done, submissions.len() - done)
 }
 
 #[tokio::test(start_paused = true)]

@@ -28,10 +28,10 @@ async fn members_on_three_nodes_take_effect_together_aud_1_own_1() {
     for (at, node) in cluster.nodes.iter().enumerate() {
         let name = format!("g{at}");
         let number = u32::try_from(at).unwrap();
-        let begun = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         let outcomes = observe(node, &patients, &name, number).await.unwrap();
         assert!(are_done(&outcomes), "{outcomes:?}");
-        assert!(begun.elapsed() < Duration::from_millis(GROUP_HOLD_MS_MAX), "nobody had to wait");
+        assert!(started.elapsed() < Duration::from_millis(GROUP_HOLD_MS_MAX), "no hold timed out");
         for reader in 0..3 {
             assert_eq!(cluster.totals(reader, &patients).await, vec![at as u64 + 1; 4]);
         }
@@ -94,9 +94,9 @@ async fn a_rejection_by_any_member_aborts_the_entire_group() {
             assert!(member.outcome().await.is_err());
         }
         // The members are released immediately, without waiting for a timeout.
-        let begun = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         assert_eq!(cluster.totals(0, &patients).await, [0, 0, 0]);
-        assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+        assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
     }
     assert_eq!(cluster.records("refused", &patients).await, [1, 1, 1], "AUD-1");
     cluster.is_sound().await;
@@ -111,7 +111,7 @@ async fn a_held_entity_accepts_no_other_commands() {
     let members = prepare(&mut group, node, &patients, "g", 1).await.unwrap();
     let (other, there) = (cluster.nodes[1].clone(), cluster.patients(&[1]).remove(0));
     let slot = other.node.entities.patients.find(&there).unwrap();
-    assert!(slot.residency.is_held(), "whoever restarts it must know");
+    assert!(slot.residency.is_held(), "a restart must see the hold");
     let read = tokio::spawn(async move { state(&other, &there).await.observations_total });
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert!(!read.is_finished(), "a member is not read before its group is settled");
@@ -189,9 +189,9 @@ async fn a_remote_precondition_guards_the_entire_group() {
                 preconditions: vec![Precondition::Absent(mark.clone())],
                 ..once()
             };
-            let beside = if is_here { once() } else { guard() };
+            let attached = if is_here { once() } else { guard() };
             let command = envelope(patient.clone(), name, node.now(), potassium(40, 1));
-            drop(group.prepare::<Patient>(command, beside).await?);
+            drop(group.prepare::<Patient>(command, attached).await?);
         }
         group.commit().await
     };
@@ -275,8 +275,8 @@ async fn an_oversized_group_is_rejected_and_leaves_no_holds_lim_1() {
             |number: usize| Mutation::set(keys::meta(&format!("row{number}")), vec![7; 90_000]);
         let rows = (0..GROUP_BYTES_MAX / 90_000).map(row).collect();
         let command = envelope(patient.clone(), "g", node.now(), admit("W", "m"));
-        let beside = Attachments { rows, ..once() };
-        drop(group.prepare::<Patient>(command, beside).await.unwrap());
+        let attached = Attachments { rows, ..once() };
+        drop(group.prepare::<Patient>(command, attached).await.unwrap());
     }
     assert!(matches!(group.commit().await, Err(SubmitError::TooLarge { .. })));
     assert_eq!(cluster.totals(0, &patients).await, [0, 0]);

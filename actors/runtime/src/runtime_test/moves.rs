@@ -152,14 +152,14 @@ async fn moves_under_load_lose_and_duplicate_nothing_ack_1_once_1() {
     for client in clients {
         client.await.unwrap();
     }
-    assert_eq!(nodes[1].resident(), (0, 0, 0), "what was moved away is not kept");
+    assert_eq!(nodes[1].resident(), (0, 0, 0), "the state of a moved shard is dropped");
     for client in 0..CLIENTS {
         let entity = patient(&format!("p{client}"));
         assert_eq!(state(&nodes[0], &entity).await.observations_total, u64::from(EACH));
     }
     assert!(verified_records(&nodes[0]).await >= u64::from(CLIENTS * EACH));
     let moved = nodes[0].metrics().shards_lost.get() + nodes[1].metrics().shards_lost.get();
-    assert_eq!(moved, 0, "nobody was surprised by a move");
+    assert_eq!(moved, 0, "no move was unexpected");
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,7 +203,7 @@ async fn a_zombie_under_load_commits_nothing_after_the_next_claim_own_1() {
         let entity = patient(&format!("p{client}"));
         let stored = state(&new, &entity).await.observations_total;
         assert!(acknowledged > 0);
-        assert_eq!(stored, acknowledged, "what was acknowledged and nothing else");
+        assert_eq!(stored, acknowledged, "exactly the acknowledged commands are stored");
     }
     assert!(old.open_shards().is_empty());
     assert_eq!(old.metrics().shards_lost.get(), u64::from(SHARDS.0));
@@ -325,7 +325,7 @@ async fn a_shard_regained_after_an_unnoticed_loss_is_reloaded_own_1() {
     assert_eq!(state(&a, &entity).await.observations_total, 3);
     assert!(a.shut_down(1_000).await);
     open_all(&b, 4).await;
-    assert_eq!(state(&b, &entity).await.observations_total, 3, "nothing was written over");
+    assert_eq!(state(&b, &entity).await.observations_total, 3, "nothing was overwritten");
     verified_records(&b).await;
 }
 
@@ -426,7 +426,7 @@ async fn any_node_accepts_any_command_while_shards_move_ack_1_once_1() {
     for client in 0..CLIENTS {
         let entity = patient(&format!("p{client}"));
         let stored = state(&nodes[0], &entity).await.observations_total;
-        assert_eq!(stored, u64::from(EACH), "each once, whoever was asked");
+        assert_eq!(stored, u64::from(EACH), "each command applies once, through any node");
     }
     verified_records(&nodes[0]).await;
 }
@@ -458,8 +458,8 @@ async fn a_possible_effect_is_never_reported_as_no_effect_once_1() {
         calls += 1;
         if calls == 1 { Way::LosesAnswer } else { Way::Unreached }
     });
-    let asked = submit(&cluster.nodes[0], &patient, "m1", potassium(40, 1)).await;
-    assert_eq!(asked.unwrap_err(), SubmitError::OutcomeUnknown);
+    let submission = submit(&cluster.nodes[0], &patient, "m1", potassium(40, 1)).await;
+    assert_eq!(submission.unwrap_err(), SubmitError::OutcomeUnknown);
     cluster.heal();
     let again = submit(&cluster.nodes[0], &patient, "m1", potassium(40, 1)).await;
     assert!(matches!(again.unwrap(), Outcome::Repeated { .. }));

@@ -45,9 +45,9 @@ impl Store for SlowStore {
 
 impl SlowStore {
     pub(super) fn hold(&self) -> usize {
-        let begun = self.commits.load(Ordering::SeqCst);
-        self.let_through.send_replace(begun);
-        begun
+        let started = self.commits.load(Ordering::SeqCst);
+        self.let_through.send_replace(started);
+        started
     }
 
     pub(super) fn let_all_through(&self) {
@@ -98,12 +98,12 @@ async fn events_of(runtime: &Runtime, key: &str) -> u64 {
 async fn later_batches_start_before_the_first_is_durable_ack_1() {
     let world = World::new();
     let (store, runtime) = start(&world).await;
-    let begun = store.hold();
+    let started = store.hold();
     let first = send(&store, &runtime, "p1", 1).await;
     let second = send(&store, &runtime, "p1", 2).await;
     let third = send(&store, &runtime, "p2", 3).await;
     assert!(!first.is_finished() && !second.is_finished() && !third.is_finished());
-    store.let_through.send_replace(begun + 1);
+    store.let_through.send_replace(started + 1);
     first.await.unwrap().unwrap();
     assert!(!second.is_finished(), "answered before its commit");
     store.let_all_through();
@@ -157,7 +157,7 @@ async fn take_twice(
 ) -> (Result<(), SubmitError>, Result<(), SubmitError>, u64) {
     let world = World::new();
     let (store, runtime) = start(&world).await;
-    let begun = store.hold();
+    let started = store.hold();
     if let Some(failure) = failure {
         world.store.fail_next_commit(failure);
     }
@@ -178,7 +178,7 @@ async fn take_twice(
         })
     };
     let first = take("p1");
-    until(|| async { store.commits.load(Ordering::SeqCst) > begun }).await;
+    until(|| async { store.commits.load(Ordering::SeqCst) > started }).await;
     let second = take("p2");
     tokio::time::advance(std::time::Duration::from_millis(100)).await;
     assert!(!first.is_finished() && !second.is_finished());
@@ -204,5 +204,5 @@ async fn a_read_after_a_rejected_command_is_retried_live_1() {
         tokio::join!(runtime.submit::<Patient>(command, attachments), state(&runtime, &entity));
     assert_eq!(refused.map(|_| ()), Err(SubmitError::Precondition));
     assert_eq!(seen.observations_total, 1);
-    assert_eq!(runtime.metrics().entities_reloaded.get(), 1, "nothing was decided behind it");
+    assert_eq!(runtime.metrics().entities_reloaded.get(), 1, "no later command was decided");
 }

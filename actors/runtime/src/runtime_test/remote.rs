@@ -35,7 +35,8 @@ async fn all_rows(runtime: &Runtime) -> Vec<(Bytes, Bytes)> {
 /// Runs the same command locally and as an encoded call, on two independent runtimes, and compares
 /// the results.
 async fn both<E: HostedEntity>(
-    (here, there): (&Runtime, &Runtime),
+    here: &Runtime,
+    there: &Runtime,
     make: impl Fn() -> (Envelope<E::Command>, Attachments),
 ) -> Result<(), SubmitError>
 where
@@ -78,10 +79,11 @@ fn bed() -> facility::Command {
     }
 }
 
-async fn do_everything(nodes: (&Runtime, &Runtime)) {
-    let (p, now) = (patient("p1"), nodes.0.now());
-    let to_patient = async |id: &str, command: Command, beside: fn() -> Attachments| {
-        both::<Patient>(nodes, || (envelope(p.clone(), id, now, command.clone()), beside())).await
+async fn do_everything(here: &Runtime, there: &Runtime) {
+    let (p, now) = (patient("p1"), here.now());
+    let to_patient = async |id: &str, command: Command, attached: fn() -> Attachments| {
+        both::<Patient>(here, there, || (envelope(p.clone(), id, now, command.clone()), attached()))
+            .await
     };
     to_patient("m1", admit("W1", "m1"), once).await.unwrap();
     to_patient("m1", admit("W1", "m1"), once).await.unwrap();
@@ -99,16 +101,18 @@ async fn do_everything(nodes: (&Runtime, &Runtime)) {
 
     let pump = || id(EntityKind::Device, "pump");
     let associate = || device::Command::Associate { patient: patient("p1"), at: now };
-    both::<Device>(nodes, || (envelope(pump(), "d1", now, associate()), once())).await.unwrap();
+    both::<Device>(here, there, || (envelope(pump(), "d1", now, associate()), once()))
+        .await
+        .unwrap();
     let house = || id(EntityKind::Facility, "h");
-    both::<Facility>(nodes, || (envelope(house(), "f1", now, bed()), once())).await.unwrap();
+    both::<Facility>(here, there, || (envelope(house(), "f1", now, bed()), once())).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_forwarded_call_behaves_like_a_local_call_aud_1_once_1() {
     let (near, far) = (World::new(), World::new());
     let (here, there) = (near.start().await, far.start().await);
-    do_everything((&here, &there)).await;
+    do_everything(&here, &there).await;
     // Notices to other entities are delivered on both sides before they are compared.
     let (p, pump) = (patient("p1"), id(EntityKind::Device, "pump"));
     for runtime in [&here, &there] {
@@ -138,7 +142,7 @@ async fn a_served_call_leaves_the_same_rows() {
             let command = heart_rate(70 + i64::from(number), number);
             (envelope(patient("p1"), &format!("m{number}"), now, command), once())
         };
-        both::<Patient>((&here, &there), make).await.unwrap();
+        both::<Patient>(&here, &there, make).await.unwrap();
     }
     assert_eq!(all_rows(&here).await, all_rows(&there).await);
 }

@@ -1,6 +1,6 @@
 //! Tests that the reference model passes the conformance suite and that its fault injection works.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::sync::Arc;
 

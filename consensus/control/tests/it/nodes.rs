@@ -115,7 +115,7 @@ fn restart_assigns_new_epochs_to_owned_shards() {
     world.start(FIRST);
     for holding in &before {
         assert_eq!(world.holding(holding.shard.0).epoch, holding.epoch.next());
-        assert!(!world.state.may_hold(FIRST, *holding), "an earlier run holds nothing");
+        assert!(!world.state.may_hold(FIRST, *holding), "an earlier incarnation owns no shard");
     }
     let start = |incarnation| {
         let lease_counter = known.lease_counter;

@@ -260,7 +260,7 @@ impl World {
             if let Some(earlier) = before.shards().get(shard) {
                 assert!(earlier.epoch <= record.epoch, "an epoch went back");
             }
-            assert!(!self.retired.contains(shard), "a shard id came back");
+            assert!(!self.retired.contains(shard), "a shard id was reused");
             self.shards_seen.insert(*shard);
             let Some(owner) = record.owner else { continue };
             let known = self.epochs.insert((*shard, record.epoch), owner);

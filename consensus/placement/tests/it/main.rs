@@ -1,5 +1,5 @@
 //! Black-box tests of the planner: its rules, its reasons, the lint and convergence.
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod converge;
 mod lints;

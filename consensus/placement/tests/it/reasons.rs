@@ -9,7 +9,7 @@ use schema_types::ids::ShardId;
 
 use crate::world::World;
 
-fn says(plan: &Plan, expected: &WaitReason) {
+fn assert_reason(plan: &Plan, expected: &WaitReason) {
     assert!(plan.reasons.contains(expected), "{expected:?} is not among {:?}", plan.reasons);
 }
 
@@ -47,15 +47,15 @@ fn moving_shards_use_the_budget_and_are_reported() {
     }
     let plan = world.plan();
     assert!(plan.commands.is_empty());
-    says(&plan, &WaitReason::BudgetUsed { moving: 2, max: 2 });
-    says(&plan, &WaitReason::ShardMoving { shard: ShardId(3), step: Step::Fence });
-    says(&plan, &WaitReason::ShardMoving { shard: ShardId(7), step: Step::Fence });
+    assert_reason(&plan, &WaitReason::BudgetUsed { moving: 2, max: 2 });
+    assert_reason(&plan, &WaitReason::ShardMoving { shard: ShardId(3), step: Step::Fence });
+    assert_reason(&plan, &WaitReason::ShardMoving { shard: ShardId(7), step: Step::Fence });
 }
 
 #[test]
 fn exhausted_load_share_is_reported() {
     let world = World::lopsided(&["a", "b"], 100);
-    says(&world.plan(), &WaitReason::ShareUsed { percent: 10, max_percent: 10 });
+    assert_reason(&world.plan(), &WaitReason::ShareUsed { percent: 10, max_percent: 10 });
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn insufficient_gain_is_reported() {
     let plan = world.plan();
     assert_eq!(plan.commands, []);
     let gain = WaitReason::NoBetterTarget { node: NodeId(1), gain_percent: 0, needed_percent: 10 };
-    says(&plan, &gain);
+    assert_reason(&plan, &gain);
     let shard = world.state.owned_by(NodeId(2)).next().unwrap();
     let range = world.state.shards()[&shard].range;
     world.hot.insert(range.first(), 12);
@@ -89,9 +89,9 @@ fn drain_without_capacity_is_reported() {
     let plan = world.plan();
     assert!(plan.commands.is_empty());
     let shard = world.state.owned_by(NodeId(1)).last().unwrap();
-    says(&plan, &WaitReason::NoRoom { node: NodeId(1), shard });
+    assert_reason(&plan, &WaitReason::NoRoom { node: NodeId(1), shard });
     let shards_left = world.count_of(1);
-    says(&plan, &WaitReason::NodeDraining { node: NodeId(1), shards_left });
+    assert_reason(&plan, &WaitReason::NodeDraining { node: NodeId(1), shards_left });
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn node_over_capacity_is_reported() {
     let mut world = World::new(&["a"], 10);
     let full = NodeCapacityMetrics { weight: 100, capacity: Some(1) };
     world.figures.nodes.insert(NodeId(1), full);
-    says(&world.round(), &WaitReason::Overfull { node: NodeId(1) });
+    assert_reason(&world.round(), &WaitReason::Overfull { node: NodeId(1) });
     assert!(world.state.not_open().is_empty(), "served all the same");
 }
 
@@ -120,7 +120,7 @@ fn unsplit_hot_shard_is_reported() {
     world.hot.insert(77, 9_000);
     let (_, plan) = world.settle(40);
     let shard = world.state.shard_at(77).unwrap();
-    says(&plan, &WaitReason::HotNotSplit { shard, why: NotSplit::TooNarrow });
+    assert_reason(&plan, &WaitReason::HotNotSplit { shard, why: NotSplit::TooNarrow });
     let width = world.state.shards()[&shard].range.width();
     assert!(width < world.rules.split_hashes_min);
 }

@@ -16,7 +16,11 @@ fn purposes(plan: &consensus_placement::Plan) -> Vec<MovePurpose> {
 fn unowned_shards_are_assigned_immediately_and_evenly() {
     let mut world = World::new(&["a", "b", "c"], 300);
     let plan = world.round();
-    assert_eq!(purposes(&plan), [MovePurpose::GiveOwner; 300], "no budget holds these back");
+    assert_eq!(
+        purposes(&plan),
+        [MovePurpose::GiveOwner; 300],
+        "these moves are exempt from the budget"
+    );
     for node in 1..=3 {
         assert!((90..=110).contains(&world.count_of(node)), "{}", world.count_of(node));
     }
@@ -87,7 +91,7 @@ fn drain_respects_target_capacity() {
     world.figures.nodes.insert(NodeId(2), NodeCapacityMetrics { weight: 100, capacity });
     world.drain(1);
     world.settle(9);
-    assert!(world.count_of(1) > 0, "the rest stays until there is room");
+    assert!(world.count_of(1) > 0, "the other shards wait for free capacity");
     assert!(world.cost_of(2) <= full * 9 / 10);
     world.join("a");
     world.settle(9);

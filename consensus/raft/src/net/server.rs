@@ -39,7 +39,7 @@ pub(crate) async fn serve(
     me: LocalIdentity,
     handler: Arc<dyn Handler>,
 ) {
-    let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
@@ -51,7 +51,7 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        match Arc::clone(&room).try_acquire_owned() {
+        match Arc::clone(&permits).try_acquire_owned() {
             Ok(place) => {
                 connections.spawn(serve_connection(connection, me, Arc::clone(&handler), place));
             }

@@ -35,7 +35,7 @@ async fn committed_state_is_readable_immediately_after_a_restart() {
     world.hub.isolate([node(2)], Cut::Reset);
     world.start(node(2)).await.unwrap();
     let numbers = world.plane(2).read(|ledger| ledger.numbers.clone());
-    assert_eq!(numbers, [0, 1, 2, 3, 4], "without hearing from anybody");
+    assert_eq!(numbers, [0, 1, 2, 3, 4], "without contact with other nodes");
 }
 
 /// In openraft 0.9, a restarted leader continues to lead without knowing what it committed since

@@ -1,7 +1,7 @@
 //! Tests of in-process clusters, both with a fake network, fake disks and paused time, and over
 //! loopback with real files.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod batching;
 mod cluster;

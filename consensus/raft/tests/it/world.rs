@@ -42,7 +42,7 @@ pub(crate) async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl 
             return;
         }
     }
-    panic!("it never came that {what}");
+    panic!("timed out waiting until {what}");
 }
 
 pub(crate) async fn put(plane: &Plane, number: u64) -> Result<Size, ProposeError> {

@@ -176,13 +176,14 @@ impl Security {
             return Err(Refusal::Roles);
         }
         let name = format!("{}#{}", provider.issuer, read.subject);
-        self.issue_to_user(&name, (grant, provider.fhir_user(&read.claims)), now)
+        self.issue_to_user(&name, grant, provider.fhir_user(&read.claims), now)
     }
 
     pub(super) fn issue_to_user(
         &self,
         name: &str,
-        (grant, fhir_user): (Grant, Option<String>),
+        grant: Grant,
+        fhir_user: Option<String>,
         now: u64,
     ) -> Result<IssuedToken, Refusal> {
         let claims = self.new_session(name, grant, (now, SESSION_SECONDS_MAX));

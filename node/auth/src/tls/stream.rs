@@ -29,14 +29,18 @@ pub(super) struct TlsStream {
     state: HandshakeState,
     peer: io::Result<SocketAddr>,
     proven: ProvenName,
-    patience: Duration,
+    handshake_timeout: Duration,
 }
 
 impl TlsStream {
-    pub(super) fn new(stream: BoxedStream, acceptor: TlsAcceptor, patience: Duration) -> Self {
+    pub(super) fn new(
+        stream: BoxedStream,
+        acceptor: TlsAcceptor,
+        handshake_timeout: Duration,
+    ) -> Self {
         let peer = stream.peer_address();
         let state = HandshakeState::Waiting(Some((stream, acceptor)));
-        Self { state, peer, proven: Arc::new(OnceLock::new()), patience }
+        Self { state, peer, proven: Arc::new(OnceLock::new()), handshake_timeout }
     }
 
     /// Completes the handshake if necessary and returns the TLS stream.
@@ -48,16 +52,16 @@ impl TlsStream {
             let Some((stream, acceptor)) = waiting.take() else {
                 return Poll::Ready(Err(io::ErrorKind::NotConnected.into()));
             };
-            let (accepting, patience) = (acceptor.accept(stream), self.patience);
+            let (accepting, handshake_timeout) = (acceptor.accept(stream), self.handshake_timeout);
             self.state = HandshakeState::Shaking(Box::pin(async move {
-                tokio::time::timeout(patience, accepting).await?
+                tokio::time::timeout(handshake_timeout, accepting).await?
             }));
         }
         if let HandshakeState::Shaking(handshake) = &mut self.state {
             let opened = ready!(handshake.as_mut().poll(context));
             let open = opened.inspect_err(|_| self.state = HandshakeState::Waiting(None))?;
-            let shown = open.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-            if let Some(name) = shown.and_then(name_of) {
+            let presented = open.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+            if let Some(name) = presented.and_then(name_of) {
                 let _is_first = self.proven.set(name);
             }
             self.state = HandshakeState::Open(Box::new(open));
@@ -127,12 +131,12 @@ impl Stream for TlsStream {
     }
 
     fn detach(self: Box<Self>) -> io::Result<Box<dyn Detached>> {
-        let Self { state, peer, proven, patience } = *self;
+        let Self { state, peer, proven, handshake_timeout } = *self;
         let HandshakeState::Waiting(Some((stream, acceptor))) = state else {
             return Err(io::ErrorKind::Unsupported.into());
         };
         let stream = stream.detach()?;
-        Ok(Box::new(DetachedTls { stream, acceptor, peer, proven, patience }))
+        Ok(Box::new(DetachedTls { stream, acceptor, peer, proven, handshake_timeout }))
     }
 }
 
@@ -142,13 +146,13 @@ struct DetachedTls {
     acceptor: TlsAcceptor,
     peer: io::Result<SocketAddr>,
     proven: ProvenName,
-    patience: Duration,
+    handshake_timeout: Duration,
 }
 
 impl Detached for DetachedTls {
     fn attach(self: Box<Self>) -> io::Result<BoxedStream> {
-        let Self { stream, acceptor, peer, proven, patience } = *self;
+        let Self { stream, acceptor, peer, proven, handshake_timeout } = *self;
         let state = HandshakeState::Waiting(Some((stream.attach()?, acceptor)));
-        Ok(Box::new(TlsStream { state, peer, proven, patience }))
+        Ok(Box::new(TlsStream { state, peer, proven, handshake_timeout }))
     }
 }

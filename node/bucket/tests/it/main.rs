@@ -1,6 +1,6 @@
 //! Integration tests of buckets over HTTP, against a minimal mock S3 server.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod bucket;
 mod stand_in;

@@ -35,7 +35,7 @@ pub(crate) enum Fault {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Kept {
+pub(crate) struct ServerState {
     /// Object contents, by bucket and key.
     pub(crate) objects: BTreeMap<String, Bytes>,
     /// The parts of incomplete multipart uploads, by upload ID.
@@ -50,7 +50,7 @@ pub(crate) struct Kept {
 /// The mock server. It stops when dropped.
 pub(crate) struct StandIn {
     pub(crate) address: SocketAddr,
-    kept: Arc<Mutex<Kept>>,
+    kept: Arc<Mutex<ServerState>>,
     _serving: JoinSet<()>,
 }
 
@@ -61,7 +61,7 @@ impl StandIn {
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let kept = Arc::new(Mutex::new(Kept::default()));
+        let kept = Arc::new(Mutex::new(ServerState::default()));
         let (mut serving, known) = (JoinSet::new(), Arc::clone(&kept));
         serving.spawn(async move {
             let mut connections = JoinSet::new();
@@ -79,7 +79,7 @@ impl StandIn {
         Self { address, kept, _serving: serving }
     }
 
-    pub(crate) fn kept(&self) -> MutexGuard<'_, Kept> {
+    pub(crate) fn kept(&self) -> MutexGuard<'_, ServerState> {
         self.kept.lock().unwrap()
     }
 
@@ -90,7 +90,7 @@ impl StandIn {
 }
 
 async fn answer(
-    kept: Arc<Mutex<Kept>>,
+    kept: Arc<Mutex<ServerState>>,
     request: Request<Incoming>,
 ) -> Result<Answer, std::io::Error> {
     let (parts, body) = request.into_parts();
@@ -102,7 +102,7 @@ async fn answer(
     };
     if let Some(Fault::Status(status)) = fault {
         let body = "<Error><Code>SlowDown</Code><Message>canary</Message></Error>";
-        return Ok(told(status, body));
+        return Ok(build_response(status, body));
     }
     if let Some(Fault::Replaced(path)) = fault {
         kept.lock().unwrap().objects.insert(path.to_owned(), Bytes::from("replaced"));
@@ -115,25 +115,25 @@ async fn answer(
     }
 }
 
-fn told(status: u16, body: impl Into<Bytes>) -> Answer {
+fn build_response(status: u16, body: impl Into<Bytes>) -> Answer {
     let mut answer = Response::new(Full::new(body.into()));
     *answer.status_mut() = StatusCode::from_u16(status).unwrap();
     answer
 }
 
 fn error(status: u16, code: &str) -> Answer {
-    told(status, format!("<Error><Code>{code}</Code></Error>"))
+    build_response(status, format!("<Error><Code>{code}</Code></Error>"))
 }
 
 /// A request whose body has been read completely.
-struct Asked<'a> {
+struct ReceivedRequest<'a> {
     request: &'a Request<Bytes>,
     /// The request path: the bucket and the key.
     name: String,
     query: BTreeMap<String, String>,
 }
 
-impl Asked<'_> {
+impl ReceivedRequest<'_> {
     fn header(&self, name: &str) -> Option<&str> {
         self.request.headers().get(name).and_then(|value| value.to_str().ok())
     }
@@ -147,11 +147,11 @@ fn decoded(text: &str) -> String {
     percent_decode_str(text).decode_utf8().unwrap().into_owned()
 }
 
-fn do_it(kept: &mut Kept, request: &Request<Bytes>) -> Answer {
+fn do_it(kept: &mut ServerState, request: &Request<Bytes>) -> Answer {
     let query = request.uri().query().unwrap_or_default().split('&');
     let pairs = query.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     let query = pairs.map(|(key, value)| (key.to_owned(), decoded(value))).collect();
-    let asked = Asked { request, name: decoded(request.uri().path()), query };
+    let asked = ReceivedRequest { request, name: decoded(request.uri().path()), query };
     if !asked.header("authorization").is_some_and(|text| text.contains("Credential=ward/")) {
         return error(403, "InvalidAccessKeyId");
     }
@@ -169,7 +169,7 @@ fn do_it(kept: &mut Kept, request: &Request<Bytes>) -> Answer {
         Method::PUT => put(kept, &asked),
         Method::DELETE => {
             kept.objects.remove(&asked.name);
-            told(204, "")
+            build_response(204, "")
         }
         _ if asked.query.contains_key("list-type") => list(kept, &asked),
         _ => match kept.objects.get(&asked.name) {
@@ -184,7 +184,7 @@ fn tag(bytes: &Bytes) -> String {
     format!("\"{}-{}\"", bytes.len(), bytes.first().copied().unwrap_or_default())
 }
 
-fn put(kept: &mut Kept, asked: &Asked<'_>) -> Answer {
+fn put(kept: &mut ServerState, asked: &ReceivedRequest<'_>) -> Answer {
     if asked.header("if-none-match") == Some("*") && kept.objects.contains_key(&asked.name) {
         return error(412, "PreconditionFailed");
     }
@@ -202,7 +202,7 @@ fn put(kept: &mut Kept, asked: &Asked<'_>) -> Answer {
     let (tag, keeps_former) = (tag(&bytes), kept.keeps_former);
     kept.objects.insert(asked.name.clone(), bytes);
     let body = source.map(|_| format!("<CopyObjectResult><ETag>{tag}</ETag></CopyObjectResult>"));
-    let mut answer = told(200, body.unwrap_or_default());
+    let mut answer = build_response(200, body.unwrap_or_default());
     answer.headers_mut().insert("etag", tag.parse().unwrap());
     if keeps_former {
         answer.headers_mut().insert("x-amz-version-id", "v1".parse().unwrap());
@@ -222,7 +222,7 @@ fn get(bytes: &Bytes, range: Option<&str>) -> Answer {
         (status, part) = (206, bytes.slice(from..end));
         place = Some(format!("bytes {from}-{}/{}", end - 1, bytes.len()));
     }
-    let mut answer = told(status, part);
+    let mut answer = build_response(status, part);
     let headers = answer.headers_mut();
     headers.insert("etag", tag(bytes).parse().unwrap());
     headers.insert("last-modified", "Mon, 23 Nov 2026 00:00:00 GMT".parse().unwrap());
@@ -232,7 +232,7 @@ fn get(bytes: &Bytes, range: Option<&str>) -> Answer {
     answer
 }
 
-fn list(kept: &Kept, asked: &Asked<'_>) -> Answer {
+fn list(kept: &ServerState, asked: &ReceivedRequest<'_>) -> Answer {
     let (prefix, delimiter) = (asked.key("prefix").replace('+', " "), asked.key("delimiter"));
     let before: usize = asked.key("continuation-token").parse().unwrap_or(0);
     let names = kept.objects.iter().filter_map(|(path, bytes)| {
@@ -253,33 +253,33 @@ fn list(kept: &Kept, asked: &Asked<'_>) -> Answer {
         )
     });
     let rest: Vec<String> = entries.skip(before).collect();
-    let shown = rest.iter().take(PAGE).map(String::as_str).collect::<String>();
+    let listed = rest.iter().take(PAGE).map(String::as_str).collect::<String>();
     let more = match rest.len() > PAGE {
         true => format!("<NextContinuationToken>{}</NextContinuationToken>", before + PAGE),
         false => String::new(),
     };
-    told(200, format!("<ListBucketResult>{shown}{more}</ListBucketResult>"))
+    build_response(200, format!("<ListBucketResult>{listed}{more}</ListBucketResult>"))
 }
 
-fn upload(kept: &mut Kept, asked: &Asked<'_>) -> Answer {
+fn upload(kept: &mut ServerState, asked: &ReceivedRequest<'_>) -> Answer {
     let id = asked.key("uploadId").to_owned();
     match *asked.request.method() {
         Method::POST if id.is_empty() => {
             let id = format!("upload-{}", kept.asked.len());
             kept.uploads.insert(id.clone(), BTreeMap::new());
-            let told_as = "InitiateMultipartUploadResult";
-            told(200, format!("<{told_as}><UploadId>{id}</UploadId></{told_as}>"))
+            let result_tag = "InitiateMultipartUploadResult";
+            build_response(200, format!("<{result_tag}><UploadId>{id}</UploadId></{result_tag}>"))
         }
         Method::POST => {
             let Some(parts) = kept.uploads.remove(&id) else { return error(404, "NoSuchUpload") };
             let whole = parts.values().map(AsRef::as_ref).collect::<Vec<&[u8]>>().concat();
             kept.objects.insert(asked.name.clone(), Bytes::from(whole));
-            let told_as = "CompleteMultipartUploadResult";
-            told(200, format!("<{told_as}><ETag>\"whole\"</ETag></{told_as}>"))
+            let result_tag = "CompleteMultipartUploadResult";
+            build_response(200, format!("<{result_tag}><ETag>\"whole\"</ETag></{result_tag}>"))
         }
         Method::DELETE => {
             kept.uploads.remove(&id);
-            told(204, "")
+            build_response(204, "")
         }
         _ => {
             let number: u32 = asked.key("partNumber").parse().unwrap();
@@ -287,7 +287,7 @@ fn upload(kept: &mut Kept, asked: &Asked<'_>) -> Answer {
             let tag = tag(&body);
             let Some(parts) = kept.uploads.get_mut(&id) else { return error(404, "NoSuchUpload") };
             parts.insert(number, body);
-            let mut answer = told(200, "");
+            let mut answer = build_response(200, "");
             answer.headers_mut().insert("etag", tag.parse().unwrap());
             answer
         }

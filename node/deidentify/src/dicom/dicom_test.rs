@@ -174,10 +174,10 @@ fn no_planted_identifier_remains_in_a_dicom_file() {
         for mode in [Mode::SafeHarbor, Mode::ShiftedDates] {
             let image = export(mode).dicom(&bytes, BurnedIn::Checked).unwrap();
             assert_clean(&image.bytes);
-            let shown = read(&image.bytes);
-            assert_eq!(text(&shown, tags::PATIENT_IDENTITY_REMOVED).unwrap(), "YES");
+            let exported = read(&image.bytes);
+            assert_eq!(text(&exported, tags::PATIENT_IDENTITY_REMOVED).unwrap(), "YES");
             assert_eq!(
-                shown.get(tags::PIXEL_DATA).unwrap().to_multi_int::<u16>().unwrap(),
+                exported.get(tags::PIXEL_DATA).unwrap().to_multi_int::<u16>().unwrap(),
                 pixels()
             );
         }
@@ -195,10 +195,10 @@ fn research_attributes_and_uid_links_are_preserved() {
     second.put(sequence(tags::SOURCE_IMAGE_SEQUENCE, item));
     let second = file(second, uids::EXPLICIT_VR_LITTLE_ENDIAN);
     let first = export.dicom(&bytes, BurnedIn::Refused).unwrap();
-    let shown = [first.bytes, export.dicom(&second, BurnedIn::Refused).unwrap().bytes];
-    let [first_shown, second] = shown.map(|bytes| read(&bytes));
+    let exported = [first.bytes, export.dicom(&second, BurnedIn::Refused).unwrap().bytes];
+    let [first_exported, second] = exported.map(|bytes| read(&bytes));
     for tag in [tags::PATIENT_ID, tags::STUDY_INSTANCE_UID] {
-        assert_eq!(text(&first_shown, tag).unwrap(), text(&second, tag).unwrap());
+        assert_eq!(text(&first_exported, tag).unwrap(), text(&second, tag).unwrap());
     }
     let source = &second.get(tags::SOURCE_IMAGE_SEQUENCE).unwrap().items().unwrap()[0];
     assert_eq!(text(source, tags::REFERENCED_SOP_INSTANCE_UID).unwrap(), first.uid);
@@ -212,7 +212,7 @@ fn research_attributes_and_uid_links_are_preserved() {
         (tags::SOP_CLASS_UID, uids::CT_IMAGE_STORAGE),
     ];
     for (tag, value) in expected {
-        assert_eq!(text(&first_shown, tag).unwrap(), value, "{tag}");
+        assert_eq!(text(&first_exported, tag).unwrap(), value, "{tag}");
     }
 }
 
@@ -222,20 +222,21 @@ fn dicom_ages_over_89_are_aggregated() {
     object.put(strings(tags::PATIENT_AGE, VR::AS, "094Y"));
     object.put(strings(tags::PATIENT_BIRTH_DATE, VR::DA, "1932.05.04"));
     let bytes = file(object, uids::EXPLICIT_VR_LITTLE_ENDIAN);
-    let shown = read(&export(Mode::SafeHarbor).dicom(&bytes, BurnedIn::Refused).unwrap().bytes);
-    assert_eq!(text(&shown, tags::PATIENT_AGE).unwrap(), "090Y");
-    assert_eq!(text(&shown, tags::PATIENT_BIRTH_DATE).unwrap(), "");
+    let exported = read(&export(Mode::SafeHarbor).dicom(&bytes, BurnedIn::Refused).unwrap().bytes);
+    assert_eq!(text(&exported, tags::PATIENT_AGE).unwrap(), "090Y");
+    assert_eq!(text(&exported, tags::PATIENT_BIRTH_DATE).unwrap(), "");
 }
 
 #[test]
 fn shifted_dicom_dates_keep_their_intervals_and_are_labelled() {
     let bytes = file(ct(), uids::EXPLICIT_VR_LITTLE_ENDIAN);
-    let shown = read(&export(Mode::ShiftedDates).dicom(&bytes, BurnedIn::Refused).unwrap().bytes);
-    let day = |tag| NaiveDate::parse_from_str(&text(&shown, tag).unwrap(), "%Y%m%d").unwrap();
+    let exported =
+        read(&export(Mode::ShiftedDates).dicom(&bytes, BurnedIn::Refused).unwrap().bytes);
+    let day = |tag| NaiveDate::parse_from_str(&text(&exported, tag).unwrap(), "%Y%m%d").unwrap();
     let (born, studied) = (day(tags::PATIENT_BIRTH_DATE), day(tags::STUDY_DATE));
     assert_eq!((studied - born).num_days(), 23_741);
     assert!(studied < NaiveDate::from_ymd_opt(2026, 5, 4).unwrap());
-    assert!(text(&shown, tags::DEIDENTIFICATION_METHOD).unwrap().contains("NOT Safe Harbor"));
+    assert!(text(&exported, tags::DEIDENTIFICATION_METHOD).unwrap().contains("NOT Safe Harbor"));
 }
 
 #[test]
@@ -311,15 +312,12 @@ fn identifying(object: &InMemDicomObject) -> Vec<String> {
     tags.iter().filter_map(|tag| text(object, *tag)).filter(|text| text.len() >= 6).collect()
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
+#[expect(clippy::disallowed_methods, reason = "the corpus path comes from the environment")]
 fn public_dicom_files_are_deidentified() {
-    let folder = std::env::var("MEDULLA_CORPUS").ok().map(std::path::PathBuf::from);
-    let Some(folder) = folder.map(|root| root.join("dicom/files")).filter(|path| path.is_dir())
-    else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return;
-    };
+    let corpus = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS is set");
+    let folder = std::path::Path::new(&corpus).join("dicom/files");
     let (mut taken, mut refused) = (0, 0);
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -342,6 +340,6 @@ fn public_dicom_files_are_deidentified() {
             assert!(!is_there || word.ends_with("0101"), "{path:?}");
         }
     }
-    println!("{taken} taken, {refused} refused");
+    println!("{taken} accepted, {refused} rejected");
     assert!(taken > 0);
 }

@@ -20,15 +20,15 @@ const OVERLAYS: u16 = 0x6000;
 const OVERLAY_BIT_POSITION: u16 = 0x0102;
 
 pub(super) fn may_show_patient(object: &InMemDicomObject, kind: &str) -> bool {
-    let says = |tag, word: &str| text(object, tag).is_some_and(|text| text == word);
-    if kind.starts_with(AUDIO) || says(tags::RECOGNIZABLE_VISUAL_FEATURES, "YES") {
+    let has_value = |tag, word: &str| text(object, tag).is_some_and(|text| text == word);
+    if kind.starts_with(AUDIO) || has_value(tags::RECOGNIZABLE_VISUAL_FEATURES, "YES") {
         return true;
     }
     let pixels = [tags::PIXEL_DATA, tags::FLOAT_PIXEL_DATA, tags::DOUBLE_FLOAT_PIXEL_DATA];
     if !pixels.iter().any(|tag| object.get(*tag).is_some()) {
         return false;
     }
-    if has_hidden_overlay(object) || says(tags::BURNED_IN_ANNOTATION, "YES") {
+    if has_hidden_overlay(object) || has_value(tags::BURNED_IN_ANNOTATION, "YES") {
         return true;
     }
     let modality = text(object, tags::MODALITY).unwrap_or_default();
@@ -37,7 +37,7 @@ pub(super) fn may_show_patient(object: &InMemDicomObject, kind: &str) -> bool {
         || object.get(tags::CONVERSION_TYPE).is_some()
         || image_type.contains("SCREEN");
     let is_plain = MODALITIES_WITHOUT_TEXT.contains(&modality.as_str()) && !is_capture;
-    !is_plain && !says(tags::BURNED_IN_ANNOTATION, "NO")
+    !is_plain && !has_value(tags::BURNED_IN_ANNOTATION, "NO")
 }
 
 /// Whether the file has an overlay embedded in unused pixel bits, as older files may.

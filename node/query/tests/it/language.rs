@@ -82,9 +82,9 @@ fn invalid_queries_are_rejected_with_their_position() {
     for (text, place, expected) in texts {
         match Query::parse(text) {
             Err(error @ QueryError::Text { .. }) => {
-                let shown = error.to_string();
-                assert!(shown.contains(expected), "{text}: {shown}");
-                assert!(shown.ends_with(&format!("at position {place}")), "{text}: {shown}");
+                let message = error.to_string();
+                assert!(message.contains(expected), "{text}: {message}");
+                assert!(message.ends_with(&format!("at position {place}")), "{text}: {message}");
                 assert_eq!(error.code(), ErrorCode::QueryText);
             }
             other => panic!("{text}: {other:?}"),
@@ -114,7 +114,7 @@ fn texts_are_bounded_lim_1() {
     for text in [long, deep, sums, minus, calls] {
         match Query::parse(&text) {
             Err(error) => assert_eq!(error.code(), ErrorCode::QueryLimit, "{error}"),
-            Ok(_) => panic!("{} bytes were taken", text.len()),
+            Ok(_) => panic!("{} bytes were accepted", text.len()),
         }
     }
     let chain = vec!["news2 > 1"; 300].join(" or ");

@@ -124,18 +124,18 @@ mod tests {
 
     #[test]
     fn inconsistent_parts_are_malformed() {
-        let begun = || {
+        let started = || {
             let mut assembly = Assembly::default();
             assembly.part(part(7, 6, b"ab"), MAX, Some).unwrap();
             assembly
         };
         let cases = [part(8, 6, b"cd"), part(7, 5, b"cd"), part(7, 6, b"cdefg")];
         for other in cases {
-            assert_eq!(begun().part(other, MAX, Some), Err(MalformedBatch), "{other:?}");
+            assert_eq!(started().part(other, MAX, Some), Err(MalformedBatch), "{other:?}");
         }
-        assert_eq!(begun().finish(8, b"cdef", Some), Err(MalformedBatch));
-        assert_eq!(begun().finish(7, b"cde", Some), Err(MalformedBatch));
-        assert_eq!(begun().finish(7, b"cdefg", Some), Err(MalformedBatch));
+        assert_eq!(started().finish(8, b"cdef", Some), Err(MalformedBatch));
+        assert_eq!(started().finish(7, b"cde", Some), Err(MalformedBatch));
+        assert_eq!(started().finish(7, b"cdefg", Some), Err(MalformedBatch));
         let mut fresh = Assembly::<usize>::default();
         assert_eq!(fresh.part(part(1, MAX + 1, b"a"), MAX, Some), Err(MalformedBatch));
     }

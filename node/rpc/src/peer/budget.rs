@@ -74,7 +74,7 @@ mod tests {
         let (one, two) = (whole.part(8), whole.part(8));
         let large = one.try_reserve_permit(8).unwrap();
         assert!(one.try_reserve_permit(1).is_none(), "the part is full");
-        assert!(two.try_reserve_permit(3).is_none(), "the whole is full");
+        assert!(two.try_reserve_permit(3).is_none(), "the total budget is exhausted");
         assert_eq!((one.used(), two.used(), whole.used()), (8, 0, 8));
         let small = two.try_reserve_permit(2).unwrap();
         assert!(two.try_reserve_permit(u64::MAX).is_none(), "sums do not wrap");

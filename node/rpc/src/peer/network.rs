@@ -187,9 +187,9 @@ impl PeerNetwork {
         PeerCounters::add(&counters.calls);
         let deadline_ms = u32::try_from(deadline.as_millis()).unwrap_or(u32::MAX);
         let deadline_ms = deadline_ms.clamp(1, CALL_DEADLINE_MS_MAX);
-        let begun = self.begin(peer, request, deadline_ms);
+        let started = self.begin(peer, request, deadline_ms);
         async move {
-            let result = finish(begun?, Duration::from_millis(u64::from(deadline_ms))).await;
+            let result = finish(started?, Duration::from_millis(u64::from(deadline_ms))).await;
             PeerCounters::add(match &result {
                 Ok(_) => &counters.calls_answered,
                 Err(PeerError::DeadlineExceeded) => &counters.calls_late,

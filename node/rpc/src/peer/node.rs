@@ -176,9 +176,11 @@ impl Node {
                     Err(_) => session.end(PeerFault::Timeout),
                 }
                 let fault = session.ended().await;
-                let patience = Duration::from_millis(LINK_END_MS_MAX);
+                let close_timeout = Duration::from_millis(LINK_END_MS_MAX);
                 // Closing the stream stops the actors cleanly. Kill them only as a last resort.
-                if !link.is_finished() && tokio::time::timeout(patience, &mut link).await.is_err() {
+                if !link.is_finished()
+                    && tokio::time::timeout(close_timeout, &mut link).await.is_err()
+                {
                     host.kill();
                 }
                 fault

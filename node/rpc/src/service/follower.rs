@@ -50,14 +50,14 @@ pub(crate) enum FollowerEvent {
 
 /// The shared audit log reader.
 pub(crate) struct Follower {
-    told: broadcast::Sender<FollowerEvent>,
+    notifications: broadcast::Sender<FollowerEvent>,
     is_running: Mutex<bool>,
 }
 
 impl Default for Follower {
     fn default() -> Self {
-        let (told, _) = broadcast::channel(squeezed("follower", FOLLOWER_CHANGES_MAX, 2));
-        Self { told, is_running: Mutex::new(false) }
+        let (notifications, _) = broadcast::channel(squeezed("follower", FOLLOWER_CHANGES_MAX, 2));
+        Self { notifications, is_running: Mutex::new(false) }
     }
 }
 
@@ -69,7 +69,7 @@ impl Follower {
         tenant: &TenantId,
     ) -> broadcast::Receiver<FollowerEvent> {
         let mut is_running = self.is_running.lock().unwrap_or_else(PoisonError::into_inner);
-        let receiver = self.told.subscribe();
+        let receiver = self.notifications.subscribe();
         if !*is_running {
             *is_running = true;
             let (follower, runtime) = (Arc::clone(self), runtime.clone());
@@ -81,7 +81,7 @@ impl Follower {
     /// Returns whether no subscribers remain, in which case the reader must stop.
     fn stop_if_unused(&self) -> bool {
         let mut is_running = self.is_running.lock().unwrap_or_else(PoisonError::into_inner);
-        *is_running = self.told.receiver_count() > 0;
+        *is_running = self.notifications.receiver_count() > 0;
         !*is_running
     }
 
@@ -100,7 +100,7 @@ impl Follower {
 
     /// Starts at the ends of the logs. Existing subscribers may still be at earlier offsets.
     fn begin(&self, ends: &[u64]) -> Vec<u64> {
-        drop(self.told.send(FollowerEvent::Began(ends.into())));
+        drop(self.notifications.send(FollowerEvent::Began(ends.into())));
         ends.to_vec()
     }
 
@@ -121,13 +121,13 @@ impl Follower {
             let look = read_log_page(&*snapshot, tenant, from, &ends, u64::MAX).await?;
             for found in look.found {
                 // It is harmless if there are no receivers.
-                drop(self.told.send(FollowerEvent::Found(Arc::new(found))));
+                drop(self.notifications.send(FollowerEvent::Found(Arc::new(found))));
             }
             if look.is_at_end {
                 break;
             }
         }
-        drop(self.told.send(FollowerEvent::Advanced(ends.into())));
+        drop(self.notifications.send(FollowerEvent::Advanced(ends.into())));
         Ok(())
     }
 }
@@ -198,9 +198,9 @@ mod tests {
     #[test]
     fn a_reader_first_announces_its_start_position() {
         let follower = Follower::default();
-        let mut told = follower.told.subscribe();
+        let mut notifications = follower.notifications.subscribe();
         assert_eq!(follower.begin(&[3, 0]), [3, 0]);
-        let first = told.try_recv().unwrap();
+        let first = notifications.try_recv().unwrap();
         assert!(matches!(&first, FollowerEvent::Began(heads) if **heads == [3, 0]), "{first:?}");
     }
 }

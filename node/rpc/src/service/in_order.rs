@@ -52,13 +52,13 @@ pub(crate) async fn read_log_page(
             let (all, behind) = read_alert_records(snapshot, tenant, number, indices).await?;
             // Records that must be read again do not count towards the limit; otherwise they would
             // starve other shards.
-            let begun = std::mem::replace(&mut at[shard], behind);
-            left -= behind - begun;
+            let started = std::mem::replace(&mut at[shard], behind);
+            left -= behind - started;
             // Check the records concurrently, since the store may be remote. This is safe because
             // each check depends only on the unread records of other shards.
-            let unread = (&at[..], ends);
+            let first_unread = &at[..];
             let looks = all.into_iter().map(|one| async move {
-                let waits = has_earlier(snapshot, &one, unread).await?;
+                let waits = has_earlier(snapshot, &one, first_unread, ends).await?;
                 Ok::<_, SubmitError>((one, waits))
             });
             let looks = stream::iter(looks).buffered(JOURNAL_READS_AT_ONCE_MAX);
@@ -85,7 +85,8 @@ pub(crate) async fn read_log_page(
 async fn has_earlier(
     snapshot: &dyn Snapshot,
     found: &AlertRecord,
-    (next, ends): (&[u64], &[u64]),
+    next: &[u64],
+    ends: &[u64],
 ) -> Result<bool, SubmitError> {
     let first = found.changes.first().map_or(0, |change| change.sequence);
     let left = (0_u16..).zip(next.iter().zip(ends).map(|(next, end)| *next..*end));
@@ -96,8 +97,9 @@ async fn has_earlier(
     if unread.is_empty() || trail::is_in_one_shard(snapshot, &found.patient).await? {
         return Ok(false);
     }
-    for left in unread {
-        let earliest = trail::first_change_of_entity(snapshot, &found.patient, left).await?;
+    for (shard, indices) in unread {
+        let earliest =
+            trail::first_change_of_entity(snapshot, &found.patient, shard, indices).await?;
         if earliest.is_some_and(|entry| entry.record.sequence < first) {
             return Ok(true);
         }

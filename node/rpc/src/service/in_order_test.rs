@@ -148,7 +148,7 @@ async fn changes_in_two_logs_are_read_in_patient_order_ord_1() {
     assert!(ends[1] > ends[0], "{ends:?}");
     for records_max in [1, 3, 10, u64::MAX] {
         let mut next = vec![0; ends.len()];
-        let mut told: BTreeMap<EntityId, Vec<u64>> = BTreeMap::new();
+        let mut delivered: BTreeMap<EntityId, Vec<u64>> = BTreeMap::new();
         let mut is_at_end = false;
         // Each read advances by at least one record.
         for _ in 0..=ends.iter().sum() {
@@ -157,7 +157,7 @@ async fn changes_in_two_logs_are_read_in_patient_order_ord_1() {
             let look = look.unwrap();
             for found in look.found {
                 let sequences = found.changes.iter().map(|change| change.sequence);
-                told.entry(found.patient).or_default().extend(sequences);
+                delivered.entry(found.patient).or_default().extend(sequences);
             }
             is_at_end = look.is_at_end;
             if is_at_end {
@@ -165,8 +165,8 @@ async fn changes_in_two_logs_are_read_in_patient_order_ord_1() {
             }
         }
         assert!(is_at_end, "{records_max}: {next:?} of {ends:?}");
-        assert_eq!(told.len(), patients.len());
-        for (entity, sequences) in told {
+        assert_eq!(delivered.len(), patients.len());
+        for (entity, sequences) in delivered {
             assert_eq!(sequences.len(), 3, "{entity:?}");
             assert!(sequences.is_sorted(), "{records_max}: {sequences:?}");
         }
@@ -202,8 +202,8 @@ async fn an_erased_patient_does_not_block_other_alerts_live_1() {
     let ends = heads(&*snapshot).await.unwrap();
     let (tenant, mut next) = (TenantId::new("t"), vec![0; ends.len()]);
     let look = read_log_page(&*snapshot, &tenant, &mut next, &ends, u64::MAX).await.unwrap();
-    let told: Vec<EntityId> = look.found.into_iter().map(|found| found.patient).collect();
-    assert_eq!(told, [patient(0), patient(3), patient(2)]);
+    let delivered: Vec<EntityId> = look.found.into_iter().map(|found| found.patient).collect();
+    assert_eq!(delivered, [patient(0), patient(3), patient(2)]);
     assert!(look.is_at_end);
 }
 

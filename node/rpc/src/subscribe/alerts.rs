@@ -63,7 +63,7 @@ pub(crate) struct AlertSource {
     caller: Caller,
     filter: AlertFilter,
     position: AlertPosition,
-    told: broadcast::Receiver<FollowerEvent>,
+    notifications: broadcast::Receiver<FollowerEvent>,
     /// Whether the source has caught up and now listens to the follower.
     is_live: bool,
 }
@@ -79,9 +79,9 @@ impl AlertSource {
     ) -> Result<Self, Failure> {
         let gateway = &service.gateway;
         if let Some(wanted) = &filter.patient {
-            wanted.patient(&service, (&caller, AuditAction::Read)).await?;
+            wanted.patient(&service, &caller, AuditAction::Read).await?;
         }
-        let told = service.follower.listen(&gateway.runtime, &gateway.tenant);
+        let notifications = service.follower.listen(&gateway.runtime, &gateway.tenant);
         let snapshot = gateway.runtime.snapshot().await?;
         let heads = heads(&*snapshot).await?;
         let position = match start {
@@ -90,7 +90,7 @@ impl AlertSource {
             StartPosition::After(position) => AlertPosition::read(&position, &heads)?,
         };
         drop(snapshot);
-        Ok(Self { service, caller, filter, position, told, is_live: false })
+        Ok(Self { service, caller, filter, position, notifications, is_live: false })
     }
 
     /// Reads the next part of the logs, and sets `is_live` on reaching their end.
@@ -112,9 +112,9 @@ impl AlertSource {
 
     /// Processes the available follower events, waiting only for the first.
     async fn listen(&mut self) -> Result<Vec<AlertItem>, Failure> {
-        let mut told = self.told.recv().await.ok();
+        let mut notifications = self.notifications.recv().await.ok();
         let mut items = Vec::new();
-        while let Some(one) = told {
+        while let Some(one) = notifications {
             match one {
                 FollowerEvent::Found(found) => {
                     items.extend(self.process_alert_record(&found).await?)
@@ -131,7 +131,7 @@ impl AlertSource {
             if items.len() >= PUSH_ITEMS_MAX {
                 return Ok(items);
             }
-            told = match self.told.try_recv() {
+            notifications = match self.notifications.try_recv() {
                 Ok(one) => Some(one),
                 Err(broadcast::error::TryRecvError::Empty) => return Ok(items),
                 Err(_) => None,
@@ -169,7 +169,7 @@ impl AlertSource {
     /// (AUD-1). Nothing is sent if the patient's consent denies access or the alert is withheld.
     async fn items_of(&self, found: &AlertRecord) -> Result<Vec<AlertItem>, Failure> {
         if let Some(wanted) = &self.filter.patient
-            && wanted.patient(&self.service, (&self.caller, AuditAction::Read)).await?
+            && wanted.patient(&self.service, &self.caller, AuditAction::Read).await?
                 != found.patient
         {
             return Ok(Vec::new());
@@ -249,14 +249,14 @@ impl PushSource for AlertSource {
         builder.set_position(position);
         let mut list = builder.init_items(to_wire::count(items.len()));
         for (place, item) in (0..).zip(items) {
-            let mut shown = list.reborrow().get(place);
-            shown.set_patient(item.patient.key());
-            shown.set_sequence(item.change.sequence);
-            shown.set_at_unix_micros(item.change.at.unix_micros());
-            shown.set_change(item.change.kind);
-            shown.set_condition(&to_wire::condition(&item.change.condition)[..]);
+            let mut output = list.reborrow().get(place);
+            output.set_patient(item.patient.key());
+            output.set_sequence(item.change.sequence);
+            output.set_at_unix_micros(item.change.at.unix_micros());
+            output.set_change(item.change.kind);
+            output.set_condition(&to_wire::condition(&item.change.condition)[..]);
             if let Some(alert) = &item.alert {
-                to_wire::alert(shown.init_alert(), alert);
+                to_wire::alert(output.init_alert(), alert);
             }
         }
         let sent = request.send().promise;

@@ -28,9 +28,9 @@ pub(crate) struct PatientSource {
     caller: Caller,
     patient: EntityId,
     position: PatientPosition,
-    told: broadcast::Receiver<FollowerEvent>,
+    notifications: broadcast::Receiver<FollowerEvent>,
     /// Whether the journal may contain unread events.
-    has_news: bool,
+    has_changes: bool,
     /// The shard and the length of its audit log at the last read.
     seen: Option<(ShardId, u64)>,
 }
@@ -44,7 +44,7 @@ impl PatientSource {
         start: StartPosition,
     ) -> Result<Self, Failure> {
         let gateway = &service.gateway;
-        let told = service.follower.listen(&gateway.runtime, &gateway.tenant);
+        let notifications = service.follower.listen(&gateway.runtime, &gateway.tenant);
         let read = Command::Read(Read::OpenAlerts);
         service.query_entity::<Patient>(&caller, patient.clone(), read).await?;
         let snapshot = gateway.runtime.snapshot().await?;
@@ -55,12 +55,20 @@ impl PatientSource {
             StartPosition::Beginning => PatientPosition(0),
             StartPosition::After(position) => PatientPosition::read(&position, last)?,
         };
-        Ok(Self { service, caller, patient, position, told, has_news: true, seen: None })
+        Ok(Self {
+            service,
+            caller,
+            patient,
+            position,
+            notifications,
+            has_changes: true,
+            seen: None,
+        })
     }
 
     async fn wait_for_changes(&mut self) {
         loop {
-            match self.told.recv().await {
+            match self.notifications.recv().await {
                 Ok(FollowerEvent::Began(heads) | FollowerEvent::Advanced(heads)) => {
                     // The patient's shard is unknown while it moves between owners. In that case,
                     // read the journal to be safe.
@@ -96,7 +104,7 @@ impl PatientSource {
             row.events.retain(|event| !withheld.hides_event(event));
             items.extend(timeline::items_of(&row.record, &row.events));
         }
-        self.has_news = has_read;
+        self.has_changes = has_read;
         Ok(items)
     }
 }
@@ -106,9 +114,9 @@ impl PushSource for PatientSource {
     type Subscriber = wire::patient_subscriber::Client;
 
     async fn next(&mut self) -> Result<Vec<JournalItem>, Failure> {
-        if !self.has_news {
+        if !self.has_changes {
             self.wait_for_changes().await;
-            self.has_news = true;
+            self.has_changes = true;
         }
         let items = self.read().await?;
         if !items.is_empty() {

@@ -114,7 +114,8 @@ impl PushWindow {
 /// Starts a subscription and returns its handle.
 pub(crate) fn start<S: PushSource>(
     permit: Permit,
-    (access, need): (AccessRights, Permission),
+    access: AccessRights,
+    need: Permission,
     source: S,
     subscriber: S::Subscriber,
 ) -> wire::subscription::Client {

@@ -44,22 +44,22 @@ async fn a_weaker_capability_never_becomes_stronger() {
     raw(node.address, |gateway| async move {
         let patient = patient_of(&log_in(&gateway));
         let mut restrict = patient.restrict_request();
-        let mut asked = restrict.get().init_restrictions();
-        asked.set_read_only(true);
-        asked.reborrow().init_fields(1).set(0, Field::Vitals);
+        let mut requested = restrict.get().init_restrictions();
+        requested.set_read_only(true);
+        requested.reborrow().init_fields(1).set(0, Field::Vitals);
         let weak = restrict.send().pipeline.get_patient();
         assert_eq!(observe(&weak).await, "MED-AUTH-005");
-        assert_eq!(state(&weak, &[]).await, "none", "what is allowed is shown");
+        assert_eq!(state(&weak, &[]).await, "none", "permitted fields are returned");
         assert_eq!(state(&weak, &[Field::Vitals]).await, "none");
         assert_eq!(state(&weak, &[Field::Demographics]).await, "MED-AUTH-005");
         assert_eq!(code(weak.explain_request().send().promise.await), "MED-AUTH-005");
         assert_eq!(code(weak.timeline_request().send().promise.await), "MED-AUTH-005");
         let mut widen = weak.restrict_request();
-        let mut asked = widen.get().init_restrictions();
-        asked.reborrow().init_fields(1).set(0, Field::Demographics);
+        let mut requested = widen.get().init_restrictions();
+        requested.reborrow().init_fields(1).set(0, Field::Demographics);
         assert_eq!(code(widen.send().promise.await), "MED-AUTH-005");
         let still = weak.restrict_request().send().pipeline.get_patient();
-        assert_eq!(observe(&still).await, "MED-AUTH-005", "restricting by nothing gives nothing");
+        assert_eq!(observe(&still).await, "MED-AUTH-005", "an empty restriction adds no rights");
         assert_eq!(observe(&patient).await, "none", "the stronger one is as it was");
     })
     .await;
@@ -108,7 +108,7 @@ async fn revoking_a_capability_revokes_derived_capabilities() {
         assert_eq!(observe(&patient).await, "MED-AUTH-003");
         assert_eq!(code(given.renew_request().send().promise.await), "MED-AUTH-003");
         let own = patient_of(&session);
-        assert_eq!(observe(&own).await, "none", "the session behind it lives");
+        assert_eq!(observe(&own).await, "none", "the parent session remains open");
         session.close_request().send().promise.await.unwrap();
         assert_eq!(observe(&own).await, "MED-AUTH-003");
     })
@@ -169,7 +169,7 @@ async fn only_cursors_from_a_listing_are_accepted() {
         };
         let first = list(&[]).await.unwrap();
         let next = first.get().unwrap().get_next().unwrap().to_vec();
-        assert!(!next.windows(2).any(|part| part == b"p2"), "it names nobody");
+        assert!(!next.windows(2).any(|part| part == b"p2"), "it identifies no patient");
         let rest = list(&next).await.unwrap();
         let rest = rest.get().unwrap();
         assert_eq!(rest.get_alerts().unwrap().len(), 1);

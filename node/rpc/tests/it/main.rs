@@ -1,7 +1,7 @@
 //! Tests of the RPC server over real sockets with the in-memory store, using the Rust client and
 //! malformed input. The store outlives the server, so a new server on the same store simulates a
 //! node restart.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod authenticated;
 mod capabilities;

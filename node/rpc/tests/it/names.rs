@@ -67,8 +67,8 @@ async fn a_record_number_resolves_to_one_record_in_every_call() {
 async fn a_visit_number_resolves_to_the_encounter() {
     let node = World::new().start().await;
     admit(&node, "N12", "NORTH", "Brandt^Greta").await;
-    let stated = NewObservation { encounter: Some("V7".to_owned()), ..heart_rate(80, 1) };
-    node.client().await.observe("N12", stated).await.unwrap();
+    let input = NewObservation { encounter: Some("V7".to_owned()), ..heart_rate(80, 1) };
+    node.client().await.observe("N12", input).await.unwrap();
     let (snapshot, patient) = (node.gateway.runtime.snapshot(), node.gateway.patient("NORTH.N12"));
     let snapshot = snapshot.await.unwrap();
     let stored = query::resources_of_entity(&*snapshot, &patient, "Observation").await;
@@ -127,8 +127,8 @@ async fn a_time_in_another_unit_is_rejected_with_the_expected_unit() {
         (NOW * 1_000, "nanoseconds"),
     ];
     for (at, unit) in wrong {
-        let stated = NewObservation { effective_at_unix_micros: at, ..heart_rate(80, 1) };
-        let error = client.observe("p1", stated).await.unwrap_err();
+        let input = NewObservation { effective_at_unix_micros: at, ..heart_rate(80, 1) };
+        let error = client.observe("p1", input).await.unwrap_err();
         assert_eq!(error.code(), ErrorCode::BadRequest);
         let text = error.to_string();
         assert!(text.contains(unit) && text.contains("effectiveAtUnixMicros"), "{text}");

@@ -137,7 +137,7 @@ async fn a_stream_accepts_loads_larger_than_its_window() {
         let failures = summary.get_failures().unwrap();
         let at: Vec<u64> = failures.iter().map(|failure| failure.get_index()).collect();
         let after = stream.push_request().send().promise.await;
-        assert_eq!(code(after), "MED-NODE-013", "a finished stream takes no more");
+        assert_eq!(code(after), "MED-NODE-013", "a finished stream rejects further items");
         (summary.get_recorded() + summary.get_repeated(), at)
     })
     .await;

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 
 use super::world::{NOW, World, code, heart_rate, log_in, raw};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn calls_items_and_capabilities_have_limits() {
@@ -47,7 +47,7 @@ async fn calls_items_and_capabilities_have_limits() {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, again).await.unwrap();
+        tokio::time::timeout(TIMEOUT, again).await.unwrap();
     })
     .await;
     node.stop().await;
@@ -143,7 +143,7 @@ async fn is_closed(stream: &mut TcpStream) -> bool {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, closed).await.unwrap_or(false)
+    tokio::time::timeout(TIMEOUT, closed).await.unwrap_or(false)
 }
 
 #[tokio::test(flavor = "multi_thread")]

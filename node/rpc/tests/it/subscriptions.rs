@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 use super::world::{Node, World, code, heart_rate, log_in, potassium, raw};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Raises one alert for each patient.
 async fn raise(client: &Client, patients: std::ops::Range<u32>) -> Vec<String> {
@@ -28,7 +28,7 @@ async fn raise(client: &Client, patients: std::ops::Range<u32>) -> Vec<String> {
 async fn take(stream: &mut AlertStream, count: usize) -> Vec<String> {
     let mut patients = Vec::new();
     for _ in 0..count {
-        let item = tokio::time::timeout(PATIENCE, stream.next()).await.unwrap().unwrap().unwrap();
+        let item = tokio::time::timeout(TIMEOUT, stream.next()).await.unwrap().unwrap().unwrap();
         patients.push(item.patient);
     }
     patients
@@ -55,7 +55,7 @@ async fn a_position_survives_reconnects_and_restarts() {
     let node = world.start_at(Some(address)).await;
     let client = node.client().await;
     let mut stream = client.subscribe_alerts(Some(position.clone())).await.unwrap();
-    assert_eq!(sorted(take(&mut stream, 4).await), missed, "what was missed, and only that");
+    assert_eq!(sorted(take(&mut stream, 4).await), missed, "exactly the missed items");
     let later = raise(&client, 9..11).await;
     assert_eq!(sorted(take(&mut stream, 2).await), sorted(later));
     let foreign = client.subscribe_alerts(Some(Position(vec![1, 2, 3]))).await;
@@ -79,7 +79,7 @@ async fn a_stream_reconnects_without_gaps_or_duplicates() {
     }
     seen.extend(take(&mut stream, raised.len() - seen.len()).await);
     let last = raise(&client, 90..91).await;
-    assert_eq!(take(&mut stream, 1).await, last, "nothing comes twice before it");
+    assert_eq!(take(&mut stream, 1).await, last, "no duplicate precedes it");
     assert_eq!(sorted(seen), sorted(raised));
     node.stop().await;
 }
@@ -87,7 +87,7 @@ async fn a_stream_reconnects_without_gaps_or_duplicates() {
 /// A subscriber that records pushes, and acknowledges them unless it is set to stall.
 #[derive(Default)]
 struct Recorder {
-    told: RefCell<Vec<(String, u64)>>,
+    delivered: RefCell<Vec<(String, u64)>>,
     position: RefCell<Vec<u8>>,
     ended: RefCell<Option<String>>,
     is_stuck: bool,
@@ -101,7 +101,7 @@ impl Recorder {
                 self.changed.notified().await;
             }
         };
-        tokio::time::timeout(PATIENCE, until).await.unwrap();
+        tokio::time::timeout(TIMEOUT, until).await.unwrap();
     }
 }
 
@@ -111,12 +111,12 @@ impl alert_subscriber::Server for Recorder {
         params: alert_subscriber::PushParams,
         _: alert_subscriber::PushResults,
     ) -> impl Future<Output = Result<(), capnp::Error>> + 'static {
-        let told = params.get().unwrap();
-        for item in told.get_items().unwrap() {
+        let delivered = params.get().unwrap();
+        for item in delivered.get_items().unwrap() {
             let patient = item.get_patient().unwrap().to_string().unwrap();
-            self.told.borrow_mut().push((patient, item.get_sequence()));
+            self.delivered.borrow_mut().push((patient, item.get_sequence()));
         }
-        self.position.replace(told.get_position().unwrap().to_vec());
+        self.position.replace(delivered.get_position().unwrap().to_vec());
         self.changed.notify_one();
         let is_stuck = self.is_stuck;
         async move {
@@ -145,11 +145,11 @@ impl patient_subscriber::Server for Recorder {
         params: patient_subscriber::PushParams,
         _: patient_subscriber::PushResults,
     ) -> Result<(), capnp::Error> {
-        let told = params.get()?;
-        for item in told.get_items()? {
-            self.told.borrow_mut().push((item.get_kind()?.to_string()?, item.get_sequence()));
+        let delivered = params.get()?;
+        for item in delivered.get_items()? {
+            self.delivered.borrow_mut().push((item.get_kind()?.to_string()?, item.get_sequence()));
         }
-        self.position.replace(told.get_position()?.to_vec());
+        self.position.replace(delivered.get_position()?.to_vec());
         self.changed.notify_one();
         Ok(())
     }
@@ -202,11 +202,11 @@ async fn only_the_slow_subscriber_is_notified_and_disconnected() {
         let other = follow(&session, &brisk, "").await;
         slow.wait(|slow| slow.ended.borrow().is_some()).await;
         assert_eq!(slow.ended.borrow().as_deref(), Some("MED-RPC-001"));
-        brisk.wait(|brisk| brisk.told.borrow().len() == 10).await;
+        brisk.wait(|brisk| brisk.delivered.borrow().len() == 10).await;
         assert_eq!(*brisk.ended.borrow(), None);
         let position = handle.position_request().send().promise.await.unwrap();
         let acknowledged = position.get().unwrap().get_position().unwrap().to_vec();
-        assert_ne!(acknowledged, *slow.position.borrow(), "what was not acknowledged comes again");
+        assert_ne!(acknowledged, *slow.position.borrow(), "unacknowledged items are redelivered");
         drop(other);
     })
     .await;
@@ -224,12 +224,12 @@ async fn revocation_ends_subscriptions_and_ward_filters_apply() {
         let (given, revoker) = (granted.get_session().unwrap(), granted.get_revoker().unwrap());
         let (all, ward) = (Rc::<Recorder>::default(), Rc::<Recorder>::default());
         let _handles = (follow(&given, &all, "").await, follow(&given, &ward, "ICU").await);
-        all.wait(|all| all.told.borrow().len() == 3).await;
+        all.wait(|all| all.delivered.borrow().len() == 3).await;
         revoker.revoke_request().send().promise.await.unwrap();
         all.wait(|all| all.ended.borrow().is_some()).await;
         assert_eq!(all.ended.borrow().as_deref(), Some("MED-AUTH-003"));
         ward.wait(|ward| ward.ended.borrow().is_some()).await;
-        assert!(ward.told.borrow().is_empty(), "nobody is in that ward");
+        assert!(ward.delivered.borrow().is_empty(), "the ward is empty");
     })
     .await;
     node.stop().await;
@@ -243,7 +243,7 @@ async fn a_patient_is_followed_in_journal_order() {
         client.observe("p1", heart_rate(80 + value, 50 - value)).await.unwrap();
     }
     let address = node.address;
-    let told = raw(address, |gateway| async move {
+    let delivered = raw(address, |gateway| async move {
         let session = log_in(&gateway);
         let mut request = session.patient_request();
         request.get().set_key("p1");
@@ -262,33 +262,33 @@ async fn a_patient_is_followed_in_journal_order() {
             request.send()
         };
         let observations = |recorder: &Recorder| {
-            let told = recorder.told.borrow();
-            told.iter().filter(|(kind, _)| kind == "observation").count()
+            let delivered = recorder.delivered.borrow();
+            delivered.iter().filter(|(kind, _)| kind == "observation").count()
         };
         let first = subscribe(&recorder, None).promise.await.unwrap();
         recorder.wait(|recorder| observations(recorder) == 5).await;
         // Events pushed before the server notices the cancellation are delivered again below.
-        let mut told = recorder.told.borrow().clone();
+        let mut delivered = recorder.delivered.borrow().clone();
         let position = recorder.position.borrow().clone();
         drop(first);
         client.observe("p1", heart_rate(99, 0)).await.unwrap();
         let later = Rc::<Recorder>::default();
         let second = subscribe(&later, Some(position)).promise.await.unwrap();
         later.wait(|later| observations(later) == 1).await;
-        told.append(&mut later.told.borrow_mut());
+        delivered.append(&mut later.delivered.borrow_mut());
         drop(second);
         let mut unknown = session.patient_request();
         unknown.get().set_key("nobody");
         let nobody = unknown.send().pipeline.get_patient();
         assert_eq!(code(nobody.subscribe_request().send().promise.await), "MED-PAT-001");
-        told
+        delivered
     })
     .await;
-    let sequences: Vec<u64> = told.iter().map(|(_, sequence)| *sequence).collect();
+    let sequences: Vec<u64> = delivered.iter().map(|(_, sequence)| *sequence).collect();
     assert!(sequences.is_sorted(), "{sequences:?}");
-    let events = told.iter().filter(|(kind, _)| kind == "observation");
+    let events = delivered.iter().filter(|(kind, _)| kind == "observation");
     let mut distinct: Vec<u64> = events.map(|(_, sequence)| *sequence).collect();
     distinct.dedup();
-    assert_eq!(distinct.len(), 6, "none is told twice");
+    assert_eq!(distinct.len(), 6, "none is delivered twice");
     node.stop().await;
 }

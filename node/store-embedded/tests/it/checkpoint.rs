@@ -55,7 +55,7 @@ fn data_survives_many_checkpoints_merges_and_reopens() {
     }
     assert!(checkpoints > 30 && compactions > 5, "{checkpoints} {compactions}");
     assert!(files(&disk, "run-").len() < 12, "merged runs are removed");
-    assert!(files(&disk, "log-").len() < 24, "segments are taken back");
+    assert!(files(&disk, "log-").len() < 24, "segments are reclaimed");
 }
 
 #[test]

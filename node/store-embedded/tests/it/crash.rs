@@ -149,7 +149,7 @@ fn pipelined(disk: &FakeDisk, seed: u64, life: u64) -> Vec<usize> {
     let mut failed = [false; 3];
     let mut answered = |lane: usize, result: Result<Committed, CommitError>| {
         failed[lane] |= result.is_err();
-        assert!(!(failed[lane] && result.is_ok()), "a commit behind a failure is acknowledged");
+        assert!(!(failed[lane] && result.is_ok()), "a commit after a failure is acknowledged");
         acknowledged[lane] += usize::from(result.is_ok());
     };
     let mut under_way = VecDeque::new();

@@ -150,7 +150,7 @@ fn a_full_disk_still_accepts_audit_records_of_reads_aud_1() {
     let both = [store.commit(record(0)), store.commit(set_request(&[("x".into(), "v".into())]))];
     let [read, written] = both.map(block_on);
     assert!(read.is_ok(), "{read:?}");
-    assert_eq!(written, Err(CommitError::NoSpace), "no room is kept for this");
+    assert_eq!(written, Err(CommitError::NoSpace), "no space is reserved for this");
     // The reserve also runs out, and that is reported.
     let taken = (1..10_000).take_while(|index| block_on(store.commit(record(*index))).is_ok());
     assert!((3..9_999).contains(&taken.count()));

@@ -1,7 +1,7 @@
 //! Tests of the embedded store: the store conformance suite, power failures, corruption and full
 //! disks.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod checkpoint;
 mod conform;

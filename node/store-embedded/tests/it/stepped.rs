@@ -155,7 +155,7 @@ fn a_failed_sync_stops_the_store_and_rejects_queued_commits() {
     driver.step(Stage::Sync);
     assert!(matches!(block_on(written), Err(CommitError::UnknownResult { .. })));
     assert!(store.stopped().is_some());
-    assert!(driver.step(Stage::Write), "what waits is refused by a step");
+    assert!(driver.step(Stage::Write), "a step rejects the pending commits");
     driver.step(Stage::Sync);
     assert!(matches!(block_on(waiting), Err(CommitError::Stopped { .. })));
     assert!(matches!(block_on(send(&store, "late")), Err(CommitError::Stopped { .. })));

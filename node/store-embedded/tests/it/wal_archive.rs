@@ -114,7 +114,7 @@ fn records_removed_by_a_checkpoint_cause_an_error_not_a_gap() {
     followed.follower = None;
     followed.write(&store, 200);
     assert!(matches!(followed.look(), Err(OpenError::Sequel(_))));
-    assert_eq!(followed.restored(i64::MAX).unwrap().0, 25, "what it has stays");
+    assert_eq!(followed.restored(i64::MAX).unwrap().0, 25, "archived records are retained");
 }
 
 #[test]

@@ -49,7 +49,7 @@ pub(super) struct ClusterState {
     version: i64,
     order: u16,
     /// The highest version returned to a client. Later commits must have a higher version.
-    shown: i64,
+    visible_version: i64,
     jumped: i64,
     recovered_at: i64,
     history: Vec<(i64, Vec<KeyRange>)>,
@@ -70,7 +70,7 @@ impl ClusterState {
             cleared: VecDeque::new(),
             version: FIRST_VERSION,
             order: 0,
-            shown: FIRST_VERSION,
+            visible_version: FIRST_VERSION,
             jumped: FIRST_VERSION,
             recovered_at: 0,
             history: Vec::new(),
@@ -100,7 +100,7 @@ impl ClusterState {
 
     pub(super) fn issue_read_version(&mut self, now: i64) -> i64 {
         let version = self.newest(now);
-        self.shown = self.shown.max(version);
+        self.visible_version = self.visible_version.max(version);
         self.version = version;
         version
     }
@@ -198,7 +198,7 @@ impl ClusterState {
     }
 
     fn apply_commit(&mut self, sent: SentCommit, now: i64) -> CommittedAt {
-        if self.version > self.shown && self.chance(500) {
+        if self.version > self.visible_version && self.chance(500) {
             // Another commit in the same batch.
             self.order += 1;
         } else {

@@ -21,7 +21,7 @@ const FAKE: &str = r#"
 #include <stdlib.h>
 #include <unistd.h>
 static sem_t stopped;
-/* What a library makes while it runs, its exit handlers take down before those of others run. */
+/* Exit handlers that a library registers at run time run before those registered earlier. */
 static const char *volatile said = "network ended\n";
 static void take_down(void) { said = NULL; usleep(100000); }
 int fdb_get_max_api_version(void) { return VERSION; }
@@ -63,9 +63,9 @@ fn play(case: &str, variable: &str, value: &Path) -> String {
         .env(variable, value)
         .output();
     let output = output.unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "{case}: {said}");
-    said
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(output.status.success(), "{case}: {stderr}");
+    stderr
 }
 
 fn open() -> Result<(), FdbError> {
@@ -122,8 +122,8 @@ fn the_network_runs_once_and_is_stopped() {
     let folder = tempfile::tempdir().unwrap();
     for takes_down_late in [false, true] {
         build_fake(folder.path(), 730, takes_down_late);
-        let said = play("stopped", "FDB_CLIENT_LIB_PATH", folder.path());
-        assert!(said.contains("network ended"), "{said}");
+        let stderr = play("stopped", "FDB_CLIENT_LIB_PATH", folder.path());
+        assert!(stderr.contains("network ended"), "{stderr}");
     }
 }
 
@@ -131,7 +131,7 @@ fn the_network_runs_once_and_is_stopped() {
 fn a_process_that_does_not_stop_the_network_exits_cleanly() {
     let folder = tempfile::tempdir().unwrap();
     build_fake(folder.path(), 740, false);
-    let said =
+    let stderr =
         play("not stopped", "FDB_LOCAL_CLIENT_LIBRARY_PATH", &folder.path().join("libfdb_c.so"));
-    assert!(said.contains("network ended"), "{said}");
+    assert!(stderr.contains("network ended"), "{stderr}");
 }

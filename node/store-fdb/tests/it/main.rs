@@ -2,7 +2,7 @@
 //! outages and limits. They always run on a fault-injecting in-memory cluster, and also on a real
 //! one if `MEDULLA_FDB_CLUSTER_FILE` is set.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod cluster;
 mod conform;

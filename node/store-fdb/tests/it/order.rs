@@ -83,8 +83,8 @@ async fn begins_share_read_versions() {
     let cluster = Cluster::new(2);
     let store = open(&cluster, 1).await;
     let before = store.stats().read_versions;
-    let begun = join_all((0..1_000).map(|_| store.begin())).await;
-    assert!(begun.iter().all(Result::is_ok));
+    let started = join_all((0..1_000).map(|_| store.begin())).await;
+    assert!(started.iter().all(Result::is_ok));
     let asked = store.stats().read_versions - before;
     assert!(asked <= 8, "{asked} read versions for 1,000 snapshots");
 }

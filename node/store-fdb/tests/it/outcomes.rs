@@ -140,7 +140,7 @@ async fn the_next_snapshot_after_unknown_result_shows_the_outcome() {
         cluster.set_outage(false);
         let found = get(&*store, "n").await;
         cluster.deliver_late();
-        assert_eq!(get(&*store, "n").await, found, "seed {seed}: it changed its fate");
+        assert_eq!(get(&*store, "n").await, found, "seed {seed}: it changed its outcome");
         assert_eq!(get(&*store, "behind").await, None);
         seen[usize::from(found.is_some())] += 1;
         store.commit(count("n", lane(1, 2))).await.unwrap();

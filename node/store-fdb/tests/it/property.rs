@@ -178,7 +178,7 @@ impl Play {
         for (id, has_effect) in decided {
             let sent = &mut self.sent[id];
             let unchanged = sent.seen.is_none_or(|seen| seen == has_effect);
-            assert!(unchanged, "commit {id} changed its fate");
+            assert!(unchanged, "commit {id} changed its outcome");
             if let Some(Ok(_)) = sent.outcome {
                 assert!(has_effect, "ACK-1: commit {id} was acknowledged and is not seen");
             }
@@ -243,7 +243,7 @@ impl Play {
                 Err(error) => assert!(!has_effect, "commit {id} took effect in spite of {error}"),
             }
             let unchanged = sent.seen.is_none_or(|seen| seen == has_effect);
-            assert!(unchanged, "commit {id} changed its fate: {outcome:?}");
+            assert!(unchanged, "commit {id} changed its outcome: {outcome:?}");
         }
         let log = RangeQuery::forward(KeyRange::prefix(b"log/"), 10_000);
         let log = snapshot.range(log).await.unwrap();
@@ -274,7 +274,7 @@ impl Play {
             if !order.contains(&id) {
                 gaps.entry(line).or_insert(id);
             } else if let Some(gap) = gaps.get(&line) {
-                panic!("commit {id} took effect behind {gap}, which did not");
+                panic!("commit {id} took effect after {gap}, which did not");
             }
         }
     }

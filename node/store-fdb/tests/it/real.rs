@@ -21,13 +21,8 @@ use crate::world::{count, get, lane, number, set, set_after_read};
 /// The number of versions after which a snapshot is certainly outside the window.
 const WINDOW_VERSIONS: Version = 5_000_000;
 
-#[expect(clippy::print_stderr, reason = "says that nothing was tested")]
-fn cluster_file() -> Option<PathBuf> {
-    let found = std::env::var_os("MEDULLA_FDB_CLUSTER_FILE").map(PathBuf::from);
-    if found.is_none() {
-        eprintln!("skipped: MEDULLA_FDB_CLUSTER_FILE names no FoundationDB cluster");
-    }
-    found
+fn cluster_file() -> PathBuf {
+    std::env::var_os("MEDULLA_FDB_CLUSTER_FILE").expect("MEDULLA_FDB_CLUSTER_FILE is set").into()
 }
 
 fn new_config(cluster_file: PathBuf) -> FdbConfig {
@@ -62,10 +57,10 @@ impl Subject for Real {
     fn pass_window(&self) {
         now(async {
             let clock = RealClock::new();
-            let begun_at = clock.monotonic_micros();
+            let started_at = clock.monotonic_micros();
             let first = self.0.begin().await.unwrap().version();
             while self.0.begin().await.unwrap().version() < first + WINDOW_VERSIONS * 6 / 5
-                || clock.monotonic_micros() - begun_at < WINDOW_VERSIONS * 6 / 5
+                || clock.monotonic_micros() - started_at < WINDOW_VERSIONS * 6 / 5
             {
                 // The cluster advances its version on writes, so keep writing.
                 self.0.commit(set("\u{ff}clock", "1")).await.unwrap();
@@ -92,17 +87,19 @@ impl Drop for Real {
     }
 }
 
+#[schema_testing::requires(foundationdb)]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn conforms_over_a_real_cluster() {
-    let Some(file) = cluster_file() else { return };
+    let file = cluster_file();
     let factory = || -> Box<dyn Subject> { Box::new(Real(now(open(new_config(file.clone()))))) };
     let passed = run_all(&factory).await.unwrap();
     assert!(passed.len() >= 25, "{passed:?}");
 }
 
+#[schema_testing::requires(foundationdb)]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn own_1_two_owners_over_a_real_cluster() {
-    let Some(file) = cluster_file() else { return };
+    let file = cluster_file();
     let config = new_config(file);
     let (zombie, successor) = (open(config.clone()).await, open(config).await);
     let _cleanup = Real(Arc::clone(&successor));
@@ -117,11 +114,12 @@ async fn own_1_two_owners_over_a_real_cluster() {
     zombie.close().await;
 }
 
+#[schema_testing::requires(foundationdb)]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_lanes_count_exactly_over_a_real_cluster() {
     const LANES: u64 = 32;
     const COMMITS: i64 = 50;
-    let Some(file) = cluster_file() else { return };
+    let file = cluster_file();
     let store = open(new_config(file)).await;
     let _cleanup = Real(Arc::clone(&store));
     let lanes = (0..LANES).map(|id| {
@@ -156,11 +154,12 @@ async fn slowest_ms(store: &FdbStore) -> u64 {
     slowest / 1_000 + 1
 }
 
+#[schema_testing::requires(foundationdb)]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn once_1_timed_out_commits_are_resolved_over_a_real_cluster() {
     const LANES: u64 = 32;
     const COMMITS: u64 = 15;
-    let Some(file) = cluster_file() else { return };
+    let file = cluster_file();
     let config = new_config(file);
     let reader = open(config.clone()).await;
     let _cleanup = Real(Arc::clone(&reader));
@@ -186,7 +185,7 @@ async fn once_1_timed_out_commits_are_resolved_over_a_real_cluster() {
                     }
                     Err(error) => assert_eq!(found, None, "{key} in spite of {error}"),
                 }
-                assert_eq!(get(&*reader, &key).await, found, "{key} changed its fate");
+                assert_eq!(get(&*reader, &key).await, found, "{key} changed its outcome");
             }
         })
     });
@@ -201,9 +200,10 @@ async fn once_1_timed_out_commits_are_resolved_over_a_real_cluster() {
     hasty.close().await;
 }
 
+#[schema_testing::requires(foundationdb)]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_requests_fit_a_real_cluster() {
-    let Some(file) = cluster_file() else { return };
+    let file = cluster_file();
     let store = open(new_config(file)).await;
     let _cleanup = Real(Arc::clone(&store));
     let value = Bytes::from(vec![b'v'; VALUE_BYTES_MAX]);

@@ -73,7 +73,7 @@ async fn few_markers_exist_and_old_ones_are_swept() {
     assert_eq!(markers(&cluster), 1, "one commit at a time needs one slot");
     drop(crashed);
     drop(open(&cluster, 2).await);
-    assert_eq!(markers(&cluster), 1, "it may still be asked for");
+    assert_eq!(markers(&cluster), 1, "the marker may still be queried");
     for _ in 0..=MARKER_VERSIONS_MAX / 100_000_000 {
         cluster.recover();
     }

@@ -86,12 +86,12 @@ async fn reject_greeting(shared: &ServerShared, mut output: Output, farewell: Cl
     tracing::debug!(reason = %farewell, "a connection was rejected");
     let mut out = Vec::new();
     message::put_close_reason(&mut out, farewell);
-    let told = async {
+    let send_close = async {
         output.write_all(&out).await?;
         output.shutdown().await
     };
     // Errors are ignored, since the client may already be gone.
-    drop(timeout(shared.config.liveness.silence(), told).await);
+    drop(timeout(shared.config.liveness.silence(), send_close).await);
 }
 
 /// Waits until no commit from the client's earlier sessions is in flight (OWN-1).
@@ -193,12 +193,12 @@ impl SessionLoop<'_> {
                 tracing::warn!(%error, "a store client violated the protocol");
                 return SessionEnd::Farewell(CloseReason::Protocol);
             }
-            let has_room = self.session.has_request_capacity();
+            let has_capacity = self.session.has_request_capacity();
             tokio::select! {
                 biased;
                 _ = heartbeat.tick() => {
                     self.session.tick();
-                    if !has_room {
+                    if !has_capacity {
                         // The server has stopped reading, so the silence is not the client's fault.
                         silence.record_activity();
                     }
@@ -211,11 +211,11 @@ impl SessionLoop<'_> {
                     return SessionEnd::Gone;
                 }
                 () = self.session.progress(), if self.session.is_busy() => {}
-                read = self.reader.fill(&mut self.input), if has_room => match read {
+                read = self.reader.fill(&mut self.input), if has_capacity => match read {
                     Ok(0) | Err(_) => return SessionEnd::Gone,
                     Ok(_) => silence.record_activity(),
                 },
-                () = self.replies.wait_for_capacity(), if !has_room => {}
+                () = self.replies.wait_for_capacity(), if !has_capacity => {}
             }
         }
     }

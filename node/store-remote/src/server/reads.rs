@@ -13,7 +13,7 @@ use crate::limits::{PAGE_BYTES_MAX, PAGE_PART_ITEMS_MAX, SNAPSHOT_MS_MAX};
 
 struct HeldSnapshot {
     snapshot: Arc<dyn Snapshot>,
-    begun_at: Instant,
+    started_at: Instant,
 }
 
 /// The snapshots of a session, keyed by the id of the request that opened them (LIM-1).
@@ -25,7 +25,7 @@ pub(crate) struct Snapshots {
 impl Snapshots {
     /// Adds a snapshot. Returns whether the oldest one was evicted.
     pub(crate) fn hold(&mut self, id: u64, snapshot: Arc<dyn Snapshot>, max: usize) -> bool {
-        self.held.insert(id, HeldSnapshot { snapshot, begun_at: Instant::now() });
+        self.held.insert(id, HeldSnapshot { snapshot, started_at: Instant::now() });
         let is_full = self.held.len() > max;
         if is_full {
             self.held.pop_first();
@@ -48,7 +48,7 @@ impl Snapshots {
     /// Drops snapshots that are too old for any store to serve.
     pub(crate) fn sweep(&mut self) {
         let age_max = Duration::from_millis(SNAPSHOT_MS_MAX);
-        self.held.retain(|_, held| held.begun_at.elapsed() <= age_max);
+        self.held.retain(|_, held| held.started_at.elapsed() <= age_max);
     }
 }
 

@@ -235,10 +235,10 @@ impl StoreSession {
         let config = &self.shared.config;
         let total = self.shared.commit_bytes.load(Ordering::Relaxed);
         let fits = |in_flight: usize, max: usize| in_flight == 0 || in_flight + bytes <= max;
-        let has_room = self.commits.len() < config.commits_max
+        let has_capacity = self.commits.len() < config.commits_max
             && fits(self.commit_bytes, config.commit_bytes_max)
             && fits(total, config.commit_bytes_total_max);
-        if has_room {
+        if has_capacity {
             return Ok(());
         }
         add(&self.shared.counters.overloaded);

@@ -25,7 +25,7 @@ async fn cut_in_the_middle(direction: Direction, bytes: usize) {
     wire.mend();
     if found.iter().any(Result::is_err) {
         let late = client.commit(count("late", lane(3, 1))).await;
-        assert!(late.is_err(), "the generation is over: {late:?}");
+        assert!(late.is_err(), "the generation has ended: {late:?}");
     }
     // The snapshot belongs to the next connection, so it shows the outcomes of the previous one.
     let snapshot = client.begin().await.unwrap();
@@ -42,7 +42,7 @@ async fn cut_in_the_middle(direction: Direction, bytes: usize) {
             }
             Err(_) => panic!("{case}"),
         }
-        assert!(seen.is_none() || !is_over, "nothing behind a gap: {case}");
+        assert!(seen.is_none() || !is_over, "no commit applies after a gap: {case}");
         is_over |= seen.is_none();
         assert_eq!(world.stored(&key).await, seen, "nothing is decided later: {case}");
     }
@@ -98,7 +98,7 @@ async fn a_generation_without_commits_in_flight_outlives_its_connection() {
     client.commit(count("k", lane(1, 1))).await.unwrap();
     assert_eq!(world.stored("k").await, number(2));
     let old = before.get(b"k").await;
-    assert_eq!(old, Err(ReadError::TooOld), "a snapshot goes with its connection");
+    assert_eq!(old, Err(ReadError::TooOld), "a snapshot expires with its connection");
 }
 
 #[tokio::test(start_paused = true)]
@@ -129,12 +129,12 @@ async fn a_half_open_connection_is_noticed_in_time() {
         let wire = Wire::new();
         let client = world.connected(config("a", 1), &wire).await;
         wire.set(mode);
-        let begun_at = Instant::now();
+        let started_at = Instant::now();
         let found = client.commit(set("k", "v")).await;
         assert!(matches!(found, Err(CommitError::UnknownResult { .. })), "{found:?}");
         let silence = Duration::from_millis(config("a", 1).liveness.silence_ms_max);
         let heartbeat = Duration::from_millis(config("a", 1).liveness.heartbeat_ms);
-        assert!(begun_at.elapsed() <= silence + 2 * heartbeat, "{:?}", begun_at.elapsed());
+        assert!(started_at.elapsed() <= silence + 2 * heartbeat, "{:?}", started_at.elapsed());
         assert!(!client.is_connected());
         // The server detects it too, and ends the silent session.
         tokio::time::advance(silence + 2 * heartbeat).await;
@@ -152,10 +152,10 @@ async fn reads_wait_for_a_connection_until_their_timeout() {
     let world = World::new();
     let wire = Wire::new();
     let client = world.client(config("a", 1), &wire);
-    let begun_at = Instant::now();
+    let started_at = Instant::now();
     let found = client.begin().await.map(|_| ());
     assert!(matches!(found, Err(ReadError::Failed { .. })), "{found:?}");
-    assert_eq!(begun_at.elapsed(), Duration::from_millis(config("a", 1).read_ms_max));
+    assert_eq!(started_at.elapsed(), Duration::from_millis(config("a", 1).read_ms_max));
     let mut waiting = client.begin();
     assert!((&mut waiting).now_or_never().is_none());
     let _server = world.serve();

@@ -62,8 +62,8 @@ async fn an_invalid_greeting_is_rejected() {
 async fn a_version_mismatch_is_reported_on_both_sides() {
     let world = World::new();
     let _server = world.serve();
-    let told = answer(&world.net, &raw::hello(raw::VERSION + 1, 1, 1)).await;
-    let frames = raw::frames(&told);
+    let response = answer(&world.net, &raw::hello(raw::VERSION + 1, 1, 1)).await;
+    let frames = raw::frames(&response);
     let (kind, _, body) = frames.last().unwrap();
     assert_eq!((*kind, body[0]), (raw::FAREWELL, raw::FAREWELL_VERSION));
     assert_eq!(body[1..3], raw::VERSION.to_le_bytes());

@@ -96,8 +96,8 @@ async fn commits_in_flight_are_bounded_on_the_side_of_the_client_lim_1() {
     };
     // A commit larger than the limit is accepted, but only while no other commit is in flight.
     let alone = client.commit(large(5_000));
-    let beside = client.commit(large(1)).await;
-    assert!(matches!(beside, Err(CommitError::Overloaded { .. })), "{beside:?}");
+    let concurrent = client.commit(large(1)).await;
+    assert!(matches!(concurrent, Err(CommitError::Overloaded { .. })), "{concurrent:?}");
     world.gate.until_waiting(1).await;
     world.gate.open();
     alone.await.unwrap();

@@ -1,7 +1,7 @@
 //! Tests of the remote store: the store conformance suite, broken connections, zombies, misbehaving
 //! peers and limits. They use an in-memory network; the conformance suite also runs over TCP.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail by panic")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod breaks;
 mod conform;

@@ -197,7 +197,7 @@ impl Play {
             let has_effect = found.is_some();
             assert!(
                 sent.seen.is_none_or(|seen| seen == has_effect),
-                "commit {id} changed its fate"
+                "commit {id} changed its outcome"
             );
             if let Some(Ok(_)) = sent.outcome {
                 assert!(has_effect, "ACK-1: commit {id} was acknowledged and is not seen");
@@ -282,7 +282,7 @@ impl Play {
                 Err(CommitError::UnknownResult { .. }) => {}
                 Err(error) => assert!(!has_effect, "commit {id} took effect in spite of {error}"),
             }
-            assert_eq!(sent.seen, Some(has_effect), "commit {id} changed its fate: {outcome:?}");
+            assert_eq!(sent.seen, Some(has_effect), "commit {id} changed its outcome: {outcome:?}");
         }
         self.check_lanes().await;
     }
@@ -307,7 +307,7 @@ impl Play {
             if !order.contains(&id) {
                 gaps.entry(line).or_insert(id);
             } else if let Some(gap) = gaps.get(&line) {
-                panic!("commit {id} took effect behind {gap}, which did not");
+                panic!("commit {id} took effect after {gap}, which did not");
             }
         }
     }

@@ -48,8 +48,8 @@ async fn a_zombie_commits_nothing_after_its_successor_own_1() {
     assert!(on_the_way.await.is_err());
     let late = zombie.commit(count("late", lane(1, 2))).await;
     assert!(late.is_err(), "{late:?}");
-    let begun = zombie.begin().await.map(|_| ());
-    assert!(matches!(begun, Err(actors_store::ReadError::Stopped { .. })), "{begun:?}");
+    let started = zombie.begin().await.map(|_| ());
+    assert!(matches!(started, Err(actors_store::ReadError::Stopped { .. })), "{started:?}");
     assert!(zombie.stopped().unwrap().contains("newer incarnation"));
     for (key, expected) in [("in flight", 1), ("on the way", 0), ("after", 1), ("late", 0)] {
         let expected = number(expected).filter(|_| expected > 0);
@@ -67,8 +67,8 @@ async fn a_zombie_that_reconnects_is_rejected_own_1() {
     wire.unplug();
     let successor = world.connected(config("node", 2), &Wire::new()).await;
     wire.plug_in();
-    let begun = zombie.begin().await.map(|_| ());
-    assert!(matches!(begun, Err(actors_store::ReadError::Stopped { .. })), "{begun:?}");
+    let started = zombie.begin().await.map(|_| ());
+    assert!(matches!(started, Err(actors_store::ReadError::Stopped { .. })), "{started:?}");
     let late = zombie.commit(count("k", None)).await;
     assert!(matches!(late, Err(CommitError::Stopped { .. })), "{late:?}");
     successor.commit(count("k", None)).await.unwrap();

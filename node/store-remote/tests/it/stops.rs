@@ -22,8 +22,8 @@ async fn a_stopped_store_is_reported_to_every_call() {
     let committed = client.commit(count("k", None)).await;
     let reason = "the disk is gone".to_owned();
     assert_eq!(committed, Err(CommitError::Stopped { reason: reason.clone() }));
-    let begun = client.begin().await.map(|_| ());
-    assert_eq!(begun, Err(ReadError::Stopped { reason: reason.clone() }));
+    let started = client.begin().await.map(|_| ());
+    assert_eq!(started, Err(ReadError::Stopped { reason: reason.clone() }));
     assert_eq!(server.served().stopped(), Some(reason.clone()));
     assert_eq!(server.served().until_stopped().await, reason);
     assert_eq!(client.stopped(), None, "it is the store that has stopped, not the client");
@@ -59,8 +59,8 @@ async fn shutdown_times_out_and_the_next_server_tracks_the_commits() {
     world.gate.until_waiting(1).await;
     assert!(!server.shut_down().await, "a commit is still under way");
     let _next = world.serve();
-    let begun = client.begin().await.map(|_| ());
-    assert!(matches!(begun, Err(ReadError::Failed { .. })), "{begun:?}");
+    let started = client.begin().await.map(|_| ());
+    assert!(matches!(started, Err(ReadError::Failed { .. })), "{started:?}");
     world.gate.open();
     assert_eq!(get(client.as_ref(), "k").await, number(1));
     assert!(sent.await.is_err());

@@ -1,6 +1,6 @@
 //! Tests of the encrypted store on the reference model with a fake disk, and on an in-memory
 //! FoundationDB.
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod cluster;
 mod erase;

@@ -225,8 +225,8 @@ async fn a_keyring_may_be_large() {
     for name in &names {
         commit(&here, first(entity(name))).await;
     }
-    let doomed = names.iter().skip(1).map(|name| Mutation::clear(keys::data_key(entity(name))));
-    commit(&here, doomed.collect()).await;
+    let to_destroy = names.iter().skip(1).map(|name| Mutation::clear(keys::data_key(entity(name))));
+    commit(&here, to_destroy.collect()).await;
     assert_eq!(here.forget_copies().await.unwrap(), Copies::Forgotten);
     let bytes: usize = nodes.rows(Family::Meta).iter().map(|(_, value)| value.len()).sum();
     assert!((2_000_000..20_000_000).contains(&bytes), "{bytes}");

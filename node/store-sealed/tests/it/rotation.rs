@@ -85,7 +85,11 @@ async fn an_interrupted_key_rotation_resumes() {
     }
     assert_eq!(journal(&store, one), 2_000);
     let rest = store.renew_keys(&*world.rng).await.unwrap();
-    assert_eq!((rest.resealed, rest.damaged), (1_500, 0), "what is new already stays");
+    assert_eq!(
+        (rest.resealed, rest.damaged),
+        (1_500, 0),
+        "rows that use the new key are unchanged"
+    );
     assert!(!world.open().is_renewing());
     assert_eq!(journal(&world.open(), one), 2_000);
 }

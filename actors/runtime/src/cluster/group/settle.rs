@@ -118,8 +118,8 @@ pub(super) async fn commit_remotely(
     let committed = tokio::spawn(async move {
         let (holds, held, answers) = split_remote_members(elsewhere);
         let result = request_remote_commit(&node, &holds, &held).await;
-        let told = result.clone().map_err(|error| to_commit_failure(&error));
-        answers.into_iter().for_each(|answer| answer(told.clone()));
+        let notification = result.clone().map_err(|error| to_commit_failure(&error));
+        answers.into_iter().for_each(|answer| answer(notification.clone()));
         let verdict = Verdict::from_response(&result);
         tokio::spawn(send_verdicts(node, holds, verdict));
         result
@@ -282,8 +282,8 @@ async fn send_verdict(node: &Node, (hash, hold): &RemoteHold, verdict: Verdict) 
     let mut backoff = Backoff::until(Instant::now() + wait);
     loop {
         let Some(forward) = node.peers.forward() else { return };
-        let told = forward.call(*hash, Bytes::clone(&call), backoff.remaining_ms()).await;
-        if told.is_ok_and(|answer| remote::decode_record_response(&answer).is_ok()) {
+        let notification = forward.call(*hash, Bytes::clone(&call), backoff.remaining_ms()).await;
+        if notification.is_ok_and(|answer| remote::decode_record_response(&answer).is_ok()) {
             return;
         }
         // Retry even while the shard is local. The prepare call may still be in transit to a

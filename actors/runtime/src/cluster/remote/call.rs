@@ -54,8 +54,8 @@ pub fn encode_submit<E: HostedEntity>(
     envelope: &Envelope<E::Command>,
     attachments: &Attachments,
 ) -> Result<Vec<u8>, SubmitError> {
-    let words = SubmitCallRef { envelope, attachments };
-    let bytes = framing::write(CallMessageType::Submit(E::KIND), &words, REMOTE_CALL_BYTES_MAX);
+    let call_ref = SubmitCallRef { envelope, attachments };
+    let bytes = framing::write(CallMessageType::Submit(E::KIND), &call_ref, REMOTE_CALL_BYTES_MAX);
     bytes.map_err(Fault::into_submit_error)
 }
 
@@ -82,8 +82,8 @@ pub fn encode_record_touching(
     write_record(&RecordCallRef { audit, rows: &[], touched })
 }
 
-fn write_record(words: &RecordCallRef<'_>) -> Result<Vec<u8>, SubmitError> {
-    framing::write(CallMessageType::Record, words, REMOTE_CALL_BYTES_MAX)
+fn write_record(call_ref: &RecordCallRef<'_>) -> Result<Vec<u8>, SubmitError> {
+    framing::write(CallMessageType::Record, call_ref, REMOTE_CALL_BYTES_MAX)
         .map_err(Fault::into_submit_error)
 }
 

@@ -67,8 +67,8 @@ pub(crate) fn encode_prepare<E: HostedEntity>(
     envelope: &Envelope<E::Command>,
     attachments: &Attachments,
 ) -> Result<Vec<u8>, SubmitError> {
-    let words = PrepareCallRef { hold, envelope, attachments };
-    let bytes = framing::write(CallMessageType::Prepare(E::KIND), &words, REMOTE_CALL_BYTES_MAX);
+    let call_ref = PrepareCallRef { hold, envelope, attachments };
+    let bytes = framing::write(CallMessageType::Prepare(E::KIND), &call_ref, REMOTE_CALL_BYTES_MAX);
     bytes.map_err(Fault::into_submit_error)
 }
 
@@ -101,8 +101,8 @@ pub(crate) fn encode_settle(hold: &str, verdict: Verdict) -> Result<Vec<u8>, Sub
 /// # Errors
 /// Returns [`SubmitError::TooLarge`] if the call exceeds [`REMOTE_CALL_BYTES_MAX`].
 pub(crate) fn encode_commit(hold: &str, units: &[HeldUnit]) -> Result<Vec<u8>, SubmitError> {
-    let words = CommitCallRef { hold, units };
-    framing::write(CallMessageType::Commit, &words, REMOTE_CALL_BYTES_MAX)
+    let call_ref = CommitCallRef { hold, units };
+    framing::write(CallMessageType::Commit, &call_ref, REMOTE_CALL_BYTES_MAX)
         .map_err(Fault::into_submit_error)
 }
 

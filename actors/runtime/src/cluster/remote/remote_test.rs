@@ -137,11 +137,11 @@ where
         let client = seed.maybe([192, 0, 2, 7].into());
         let mut sent = envelope(seed, E::KIND, command);
         sent.header.client = client;
-        let beside = attachments(seed);
-        let call = submitted::<E>(&encode_submit::<E>(&sent, &beside).unwrap());
+        let attached = attachments(seed);
+        let call = submitted::<E>(&encode_submit::<E>(&sent, &attached).unwrap());
         assert_eq!(call.envelope, sent);
         assert_eq!(call.envelope.header.entity.hash(), sent.header.entity.hash());
-        assert_eq!(format!("{:?}", call.attachments), format!("{beside:?}"));
+        assert_eq!(format!("{:?}", call.attachments), format!("{attached:?}"));
     }
 }
 
@@ -156,15 +156,15 @@ where
     for reply in replies {
         let done = Outcome::Done { reply: reply.clone(), sequence: seed.number };
         match decode_submit_response::<E>(&answer(Ok(done))).unwrap() {
-            Outcome::Done { reply: came, sequence } => {
-                assert_eq!((came, sequence), (reply, seed.number));
+            Outcome::Done { reply: received, sequence } => {
+                assert_eq!((received, sequence), (reply, seed.number));
             }
             Outcome::Repeated { .. } => panic!("another outcome"),
         }
     }
     let repeated = Outcome::<E::Reply>::Repeated { at: seed.at(), reply: None, sequence: 0 };
-    let came = decode_submit_response::<E>(&answer(Ok(repeated))).unwrap();
-    assert!(matches!(came, Outcome::Repeated { at, .. } if at == seed.at()));
+    let received = decode_submit_response::<E>(&answer(Ok(repeated))).unwrap();
+    assert!(matches!(received, Outcome::Repeated { at, .. } if at == seed.at()));
 }
 
 proptest! {
@@ -240,9 +240,12 @@ fn errors() -> Vec<SubmitError> {
 #[test]
 fn errors_round_trip_with_code_and_retry_hint() {
     for error in errors() {
-        let came = decode_record_response(&answer::<()>(Err(error.clone()))).unwrap_err();
-        assert_eq!((came.code(), came.is_transient()), (error.code(), error.is_transient()));
-        assert_eq!(came, error);
+        let received = decode_record_response(&answer::<()>(Err(error.clone()))).unwrap_err();
+        assert_eq!(
+            (received.code(), received.is_transient()),
+            (error.code(), error.is_transient())
+        );
+        assert_eq!(received, error);
     }
 }
 

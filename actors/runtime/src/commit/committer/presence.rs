@@ -47,10 +47,10 @@ pub(super) async fn fences(
 pub(super) async fn presence(
     snapshot: &dyn Snapshot,
     written: &VecDeque<Presence>,
-    asked: Vec<Bytes>,
+    requested: Vec<Bytes>,
 ) -> Result<Presence, ReadError> {
     let (mut present, mut unknown) = (BTreeMap::new(), Vec::new());
-    for key in asked {
+    for key in requested {
         let newest = written.iter().rev().find_map(|keys| keys.get(&key).copied());
         match newest {
             Some(holds) => present.extend([(key, holds)]),
@@ -97,10 +97,11 @@ pub(super) fn depends_on_pending_write(
     batch: &[Mutation],
     work: &Work,
 ) -> bool {
-    let mut asked = work.units.iter().flat_map(|unit| &unit.preconditions).map(Precondition::key);
-    asked.any(|asked| {
-        in_flight.iter().any(|keys| keys.contains_key(asked))
-            || batch.iter().filter_map(key_presence_after).any(|(key, _)| key == asked)
+    let mut requested =
+        work.units.iter().flat_map(|unit| &unit.preconditions).map(Precondition::key);
+    requested.any(|requested| {
+        in_flight.iter().any(|keys| keys.contains_key(requested))
+            || batch.iter().filter_map(key_presence_after).any(|(key, _)| key == requested)
     })
 }
 

@@ -59,7 +59,7 @@ impl<E: Entity> Resident<E> {
         };
         parts.require_journal_end(&self.residency.entity, &before);
         let (unit, outbox) = parts.into_held(guard.clone());
-        let (verdict, told) = oneshot::channel();
+        let (verdict, verdict_rx) = oneshot::channel();
         // Set the flag before the unit can be committed. If the actor fails after this point, it
         // must not restart while the stored state may still change.
         self.residency.set_held(true);
@@ -69,7 +69,7 @@ impl<E: Entity> Resident<E> {
             return self.residency.set_held(false);
         }
         self.node.core.metrics.group_members_held.add(1);
-        let verdict = await_verdict(&self.node.core, &self.residency.entity, told).await;
+        let verdict = await_verdict(&self.node.core, &self.residency.entity, verdict_rx).await;
         self.node.holds.forget(&name);
         match verdict {
             Verdict::Committed => {
@@ -111,12 +111,12 @@ impl<E: Entity> Resident<E> {
 async fn await_verdict(
     core: &Core,
     entity: &EntityId,
-    told: oneshot::Receiver<Verdict>,
+    verdict_rx: oneshot::Receiver<Verdict>,
 ) -> Verdict {
-    let wait = timeout(Duration::from_millis(GROUP_HOLD_MS_MAX), told);
+    let wait = timeout(Duration::from_millis(GROUP_HOLD_MS_MAX), verdict_rx);
     tokio::select! {
         biased;
-        told = wait => match told {
+        received = wait => match received {
             Ok(Ok(verdict)) => verdict,
             Ok(Err(_)) | Err(_) => Verdict::Unknown,
         },

@@ -55,7 +55,7 @@ impl<E: Entity> Decider<E> {
         labels: Vec<String>,
     ) -> Result<(), Rejection> {
         let entity = self.entity();
-        node.access.check(AccessRequest::of(header), (entity, note), || {
+        node.access.check(AccessRequest::of(header), entity, note, || {
             let mut facts = E::facts(entity, &self.state);
             facts.labels.extend(labels);
             facts
@@ -148,8 +148,8 @@ impl<E: Entity> Decider<E> {
         denied: Rejection,
     ) -> Result<Decided<E::Reply>, SubmitError> {
         let request = AccessRequest::of(header);
-        let what = (self.entity(), &denied.audit);
-        let is_hidden = node.access.check(request, what, Facts::default).is_ok();
+        let is_hidden =
+            node.access.check(request, self.entity(), &denied.audit, Facts::default).is_ok();
         let mut decided = self.build_rejection(header, denied.clone())?;
         if is_hidden {
             let (code, reason) = E::UNKNOWN;

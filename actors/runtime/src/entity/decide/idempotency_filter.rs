@@ -27,7 +27,7 @@ const READS_GROWTH: usize = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum IdempotencyFilter {
     /// The digests of the keys checked so far, and the number of store reads.
-    Asked(Vec<u16>, usize),
+    Checked(Vec<u16>, usize),
     /// The digests of all keys.
     All(Vec<u16>),
     /// There are too many keys to cache.
@@ -36,7 +36,7 @@ pub(super) enum IdempotencyFilter {
 
 impl Default for IdempotencyFilter {
     fn default() -> Self {
-        Self::Asked(Vec::new(), 0)
+        Self::Checked(Vec::new(), 0)
     }
 }
 
@@ -45,7 +45,7 @@ impl IdempotencyFilter {
     /// filter.
     pub(super) fn insert_and_check_new(&mut self, key: &[u8]) -> bool {
         let (digests, is_all) = match self {
-            Self::Asked(digests, _) => (digests, false),
+            Self::Checked(digests, _) => (digests, false),
             Self::All(digests) => (digests, true),
             Self::Many => return false,
         };
@@ -61,7 +61,7 @@ impl IdempotencyFilter {
     /// Counts a read of an idempotency record. If a listing is now due, returns the maximum number
     /// of records to list.
     pub(super) fn count_read(&mut self) -> Option<usize> {
-        let Self::Asked(_, reads) = self else { return None };
+        let Self::Checked(_, reads) = self else { return None };
         *reads += 1;
         let mut due = std::iter::successors(Some(READS_FIRST), |due| due.checked_mul(READS_GROWTH));
         let is_due = due.find(|due| *due >= *reads) == Some(*reads);
@@ -77,7 +77,7 @@ impl IdempotencyFilter {
     ) -> Result<(), ReadError> {
         let marks = keys::entity_range(Family::CommandDone, entity_ref(entity));
         let stored = RangeQuery::forward(marks, limit).read(snapshot).await?;
-        let Self::Asked(digests, _) = self else { return Ok(()) };
+        let Self::Checked(digests, _) = self else { return Ok(()) };
         if stored.len() < limit {
             digests.extend(stored.iter().map(|(key, _)| digest(key)));
             digests.sort_unstable();

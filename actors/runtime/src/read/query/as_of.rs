@@ -26,7 +26,7 @@ pub struct ResourcesAsOf {
     /// read.
     recorded: Option<BTreeMap<String, StoredResource>>,
     /// The cursor from which reading resumed.
-    begun: Option<ResourceCursor>,
+    started: Option<ResourceCursor>,
     is_behind_rows: bool,
 }
 
@@ -57,7 +57,7 @@ impl ResourcesAsOf {
             rest: Some(RangeQuery::forward(range, PAGE_ITEMS_MAX)),
             held: None,
             recorded: (!may_be_recorded).then(BTreeMap::new),
-            begun: None,
+            started: None,
             is_behind_rows: false,
         }
     }
@@ -78,7 +78,7 @@ impl ResourcesAsOf {
         if let Some(rest) = &mut reader.rest {
             rest.begin = last.end;
         }
-        reader.begun = Some(place);
+        reader.started = Some(place);
         reader
     }
 
@@ -95,9 +95,9 @@ impl ResourcesAsOf {
         snapshot: &dyn Snapshot,
         one: &StoredResource,
     ) -> Result<bool, SubmitError> {
-        let Some(begun) = &self.begun else { return Ok(false) };
+        let Some(started) = &self.started else { return Ok(false) };
         let id = &one.meta.key.id;
-        if begun.is_recorded && *id <= begun.id {
+        if started.is_recorded && *id <= started.id {
             return Ok(true);
         }
         let rows = keys::resource_versions(entity_ref(&self.owner), "Observation", id);

@@ -46,7 +46,7 @@ enum BackfillStrategy {
     /// No block rows exist, so in-order events can share blocks.
     Anew(JournalWatermark),
     /// Block rows already exist, so every effective time gets its own row.
-    Beside,
+    RowPerTime,
 }
 
 impl BackfillStrategy {
@@ -56,7 +56,7 @@ impl BackfillStrategy {
         Ok(if page.items.is_empty() {
             Self::Anew(JournalWatermark::default())
         } else {
-            Self::Beside
+            Self::RowPerTime
         })
     }
 
@@ -66,11 +66,11 @@ impl BackfillStrategy {
         journal: &JournalRow<E::Event>,
     ) -> Vec<Mutation> {
         match self {
-            Self::Beside => all_rows::<E>(entity, journal),
+            Self::RowPerTime => all_rows::<E>(entity, journal),
             Self::Anew(line) => {
                 let JournalRow { record, events } = journal;
                 let mut rows =
-                    line.rows::<E>(entity, (record.sequence, record.recorded_at, 0), events);
+                    line.rows::<E>(entity, record.sequence, record.recorded_at, 0, events);
                 if record.sequence == 1 {
                     // The first block's row marks the index as complete, so it is written last.
                     rows.remove(0);

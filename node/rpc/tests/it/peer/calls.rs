@@ -56,9 +56,10 @@ async fn the_handler_sees_requests_in_the_order_of_the_calls() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_handler_receives_the_caller_id() {
     let (one, two) = pair(PeerLimits::default()).await;
-    let said = |answer: Result<Vec<u8>, PeerError>| String::from_utf8(answer.unwrap()).unwrap();
-    assert_eq!(said(one.network.call(two.id, b"who", LONG).await), "n1");
-    assert_eq!(said(two.network.call(one.id, b"who", LONG).await), "n2");
+    let reply_text =
+        |answer: Result<Vec<u8>, PeerError>| String::from_utf8(answer.unwrap()).unwrap();
+    assert_eq!(reply_text(one.network.call(two.id, b"who", LONG).await), "n1");
+    assert_eq!(reply_text(two.network.call(one.id, b"who", LONG).await), "n2");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

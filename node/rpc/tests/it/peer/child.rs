@@ -63,7 +63,7 @@ impl Drop for PeerProcess {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a child is told by its environment that it is one")]
+#[expect(clippy::disallowed_methods, reason = "an environment variable marks the child process")]
 fn a_peer_for_other_tests() {
     let Ok(folder) = std::env::var(FOLDER) else { return };
     let read = |name: &str| std::fs::read_to_string(Path::new(&folder).join(name)).unwrap();

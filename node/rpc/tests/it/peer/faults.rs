@@ -89,7 +89,7 @@ async fn replies_to_a_peer_that_does_not_read_are_bounded_lim_1() {
     until("two works on both", || two.requests_in_work() == 2).await;
     line.clog();
     two.echo.gate.add_permits(2);
-    until("one reply has no room", || two.counter("replies_refused") == 1).await;
+    until("one reply exceeds the budget", || two.counter("replies_refused") == 1).await;
     line.clear();
     let (answers, refused): (Vec<_>, Vec<_>) =
         soon(join_all(calls)).await.into_iter().partition(Result::is_ok);
@@ -107,7 +107,7 @@ async fn a_removed_peer_is_disconnected_and_rejected() {
     assert_eq!(error, PeerError::ConnectionLost(PeerFault::Removed));
     until("two is turned away", || one.counter("fault_unknown_peer") > 0).await;
     assert!(one.network.peers().is_empty());
-    until("two says why", || {
+    until("node 2 reports the reason", || {
         let refused = PeerFault::RefusedByPeer;
         matches!(two.state_of(one.id), PeerState::Disconnected { reason, .. } if reason == refused)
     })
@@ -143,7 +143,7 @@ async fn networks_with_different_names_do_not_connect() {
     let two = Node::start(raft).await;
     introduce(&[&one, &two]);
     let other = PeerFault::OtherNetwork;
-    until("both are told", || {
+    until("both are notified", || {
         [(&one, two.id), (&two, one.id)].iter().all(|(node, peer)| {
             let state = node.state_of(*peer);
             matches!(state, PeerState::Disconnected { reason, .. } if reason == other)

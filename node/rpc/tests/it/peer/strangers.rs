@@ -16,20 +16,22 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore, version};
 use super::world::{Authority, LONG, Node, config, connect, soon, until};
 
 /// Connects with a TLS client that trusts the CA in `trusted` and presents the certificate in
-/// `shown`, if any.
+/// `presented`, if any.
 async fn shake_hands(
     address: SocketAddr,
     trusted: &TlsFiles,
-    shown: Option<&TlsFiles>,
+    presented: Option<&TlsFiles>,
 ) -> std::io::Result<TlsStream<TcpStream>> {
-    shake_hands_as(address, (trusted, shown), ("medulla-node-1", Some("medulla-peer/1"))).await
+    shake_hands_as(address, trusted, presented, "medulla-node-1", Some("medulla-peer/1")).await
 }
 
 /// Like `shake_hands`, with a given server name and ALPN protocol.
 pub(crate) async fn shake_hands_as(
     address: SocketAddr,
-    (trusted, shown): (&TlsFiles, Option<&TlsFiles>),
-    (name, protocol): (&'static str, Option<&str>),
+    trusted: &TlsFiles,
+    presented: Option<&TlsFiles>,
+    name: &'static str,
+    protocol: Option<&str>,
 ) -> std::io::Result<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     let authority = CertificateDer::from_pem_slice(trusted.authorities_pem.as_bytes()).unwrap();
@@ -38,7 +40,7 @@ pub(crate) async fn shake_hands_as(
         .with_protocol_versions(&[&version::TLS13])
         .unwrap()
         .with_root_certificates(roots);
-    let mut config = match shown {
+    let mut config = match presented {
         None => builder.with_no_client_auth(),
         Some(files) => {
             let pem = files.certificate_chain_pem.as_bytes();
@@ -106,10 +108,10 @@ async fn untrusted_certificates_are_rejected() {
         (Some(authority.files_for(&["medulla-node-2", "medulla-node-3"], 2099)), "wrong_identity"),
         (Some(authority.files_for(&["medulla-store"], 2099)), "wrong_identity"),
     ];
-    for (shown, fault) in cases {
+    for (presented, fault) in cases {
         let node = lonely(&authority).await;
         let address = node.network.address();
-        if let Ok(mut stream) = shake_hands(address, &trusted, shown.as_ref()).await {
+        if let Ok(mut stream) = shake_hands(address, &trusted, presented.as_ref()).await {
             drop(stream.write_all(&offer(2, 1)).await);
             closed(&mut stream).await;
         }
@@ -148,9 +150,10 @@ async fn a_wrong_or_missing_alpn_protocol_is_rejected() {
     let files = authority.files(2);
     for (protocol, fault) in [(None, "other_network"), (Some("medulla-raft/1"), "tls_failed")] {
         let node = lonely(&authority).await;
-        let certificates = (&files, Some(&files));
-        let target = ("medulla-node-1", protocol);
-        if let Ok(mut stream) = shake_hands_as(node.network.address(), certificates, target).await {
+        if let Ok(mut stream) =
+            shake_hands_as(node.network.address(), &files, Some(&files), "medulla-node-1", protocol)
+                .await
+        {
             drop(stream.write_all(&offer(2, 1)).await);
             closed(&mut stream).await;
         }
@@ -224,7 +227,7 @@ async fn excess_handshakes_evict_the_oldest_so_a_peer_can_connect() {
     for _ in 0..6 {
         crowd.push(TcpStream::connect(node.network.address()).await.unwrap());
     }
-    until("two had no room", || node.counter("fault_no_room") == 2).await;
+    until("node 2 had no capacity", || node.counter("fault_no_room") == 2).await;
     let two = Node::start(config(2, authority.files(2))).await;
     two.network.set_peers(&[(node.id, node.network.address().to_string())].into());
     until("the peer is in", || two.is_connected_to(node.id)).await;

@@ -15,7 +15,7 @@ use schema_env::real::{RealClock, RealRng, TcpNetwork};
 use tokio::sync::Semaphore;
 
 /// A timeout that no operation here reaches, even on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// A deadline for calls that are not expected to time out.
 pub(crate) const LONG: Duration = Duration::from_secs(20);
 
@@ -94,11 +94,11 @@ impl PeerHandler for Echo {
             self.seen.lock().unwrap().push(number);
         }
         match word {
-            "panic-now" => panic!("as asked"),
-            "panic" => async move { panic!("as asked") }.boxed(),
+            "panic-now" => panic!("requested by the test"),
+            "panic" => async move { panic!("requested by the test") }.boxed(),
             "panic-later" => async move {
                 tokio::task::yield_now().await;
-                panic!("as asked")
+                panic!("requested by the test")
             }
             .boxed(),
             "busy" => async { Err(HandlerRefusal::Overloaded { retry_after_ms: 77 }) }.boxed(),
@@ -172,12 +172,12 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
             looks.tick().await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "never: {what}");
+    assert!(tokio::time::timeout(TIMEOUT, waiting).await.is_ok(), "never: {what}");
 }
 
 /// Awaits a future with a timeout.
 pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future).await.unwrap()
+    tokio::time::timeout(TIMEOUT, future).await.unwrap()
 }
 
 /// Configures each node with all the others, and waits until they are connected.

@@ -106,8 +106,8 @@ async fn connecting_to_the_wrong_server_fails() {
         (ONE, foreign.files(1), "foreign authority"),
         (ONE, authority.files_until(1, 2002), "expired"),
     ];
-    for (meant, shown, expected) in cases {
-        let server = listen(config(shown)).await;
+    for (meant, presented, expected) in cases {
+        let server = listen(config(presented)).await;
         let dialled = soon(dialler.connect(meant, &server.address.to_string())).await;
         assert_eq!(dialled.err().unwrap().to_string(), expected);
     }
@@ -116,7 +116,7 @@ async fn connecting_to_the_wrong_server_fails() {
     let mut quick = config(authority.files(2));
     quick.handshake_ms_max = 300;
     let dialled = soon(bind(TWO, quick).await.connect(ONE, &address)).await;
-    assert!(dialled.is_err(), "a server without TLS was taken for node 1");
+    assert!(dialled.is_err(), "a server without TLS was accepted as node 1");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -125,7 +125,7 @@ async fn untrusted_clients_are_rejected_by_cause_and_nodes_connect() {
     let trusted = authority.files(1);
     let mut listening = listen(config(authority.files(1))).await;
     let raft = Some("medulla-raft/1");
-    let shown: [(Option<TlsFiles>, Option<&str>, &str); 6] = [
+    let presented: [(Option<TlsFiles>, Option<&str>, &str); 6] = [
         (None, raft, "no_certificate"),
         (Some(foreign.files(2)), raft, "foreign_authority"),
         (Some(authority.files_until(2, 2002)), raft, "expired"),
@@ -133,10 +133,11 @@ async fn untrusted_clients_are_rejected_by_cause_and_nodes_connect() {
         (Some(authority.files(2)), Some("medulla-peer/1"), "tls_failed"),
         (Some(authority.files(2)), None, "other_network"),
     ];
-    for (files, protocol, fault) in shown {
-        let certificates = (&trusted, files.as_ref());
-        let target = ("medulla-node-1", protocol);
-        if let Ok(mut stream) = shake_hands_as(listening.address, certificates, target).await {
+    for (files, protocol, fault) in presented {
+        if let Ok(mut stream) =
+            shake_hands_as(listening.address, &trusted, files.as_ref(), "medulla-node-1", protocol)
+                .await
+        {
             closed(&mut stream).await;
         }
         counted(&listening.metrics, "raft", fault).await;
@@ -145,7 +146,7 @@ async fn untrusted_clients_are_rejected_by_cause_and_nodes_connect() {
     plain.write_all(b"MRFT\x01\0 and no TLS at all").await.unwrap();
     closed(&mut plain).await;
     counted(&listening.metrics, "raft", "not_tls").await;
-    assert!(listening.accepted.try_recv().is_err(), "a stranger got in");
+    assert!(listening.accepted.try_recv().is_err(), "an untrusted peer was accepted");
     let two = bind(TWO, config(authority.files(2))).await;
     assert_eq!(meets(&two, &mut listening).await, [Some(ONE), Some(TWO)]);
 }

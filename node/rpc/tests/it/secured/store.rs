@@ -100,10 +100,16 @@ async fn clients_that_are_not_cluster_nodes_get_no_session() {
         (Some(authority.files_until(1, 2002)), "expired"),
         (Some(store_files(&authority)), "wrong_identity"),
     ];
-    for (shown, fault) in cases {
-        let certificates = (&trusted, shown.as_ref());
-        let target = ("medulla-store", Some("medulla-store/1"));
-        if let Ok(mut stream) = shake_hands_as(serving.address, certificates, target).await {
+    for (presented, fault) in cases {
+        if let Ok(mut stream) = shake_hands_as(
+            serving.address,
+            &trusted,
+            presented.as_ref(),
+            "medulla-store",
+            Some("medulla-store/1"),
+        )
+        .await
+        {
             closed(&mut stream).await;
         }
         counted(&serving.metrics, "store", fault).await;

@@ -59,8 +59,8 @@ fn a_response_matches_its_golden_bytes() {
     let done = Outcome::Done { reply: reply.clone(), sequence: 9 };
     let golden = include_str!("golden/answer-census.hex");
     assert_golden(&answer(Ok(done)), golden);
-    let came = decode_submit_response::<Facility>(&bytes(golden)).unwrap();
-    assert_eq!(came.into_reply(), Some(reply));
+    let received = decode_submit_response::<Facility>(&bytes(golden)).unwrap();
+    assert_eq!(received.into_reply(), Some(reply));
 
     let overloaded = SubmitError::Overloaded { what: "store queue", retry_after_ms: 123 };
     let golden = include_str!("golden/answer-overloaded.hex");

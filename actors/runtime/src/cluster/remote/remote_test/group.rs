@@ -16,10 +16,10 @@ use crate::limits::{GROUP_HOLD_NAME_BYTES_MAX, GROUP_MEMBERS_MAX};
 const VERDICTS: [Verdict; 3] = [Verdict::Committed, Verdict::GivenUp, Verdict::Unknown];
 
 pub(super) fn unit_of(seed: &Seed, entity: EntityId) -> HeldUnit {
-    let (bytes, beside) = (Bytes::from(seed.text.clone()), attachments(seed));
+    let (bytes, attached) = (Bytes::from(seed.text.clone()), attachments(seed));
     let shard = ShardId(u16::try_from(seed.number % 65_536).unwrap());
     let guard = Guard { shard, owner_row: bytes.clone(), mark: bytes.clone() };
-    HeldUnit::new(entity, bytes, beside.rows, beside.preconditions, guard)
+    HeldUnit::new(entity, bytes, attached.rows, attached.preconditions, guard)
 }
 
 fn unit(seed: &Seed) -> HeldUnit {
@@ -35,13 +35,13 @@ where
     E::Command: PartialEq,
 {
     for command in commands {
-        let (sent, beside) = (envelope(seed, E::KIND, command), attachments(seed));
-        let bytes = encode_prepare::<E>("a:1:7", &sent, &beside).unwrap();
+        let (sent, attached) = (envelope(seed, E::KIND, command), attachments(seed));
+        let bytes = encode_prepare::<E>("a:1:7", &sent, &attached).unwrap();
         let (form, body) = opened(&bytes);
         assert_eq!(form, CallMessageType::Prepare(E::KIND));
         let call = read_prepare::<E>(body).unwrap();
         assert_eq!((call.hold.as_str(), &call.envelope), ("a:1:7", &sent));
-        assert_eq!(format!("{:?}", call.attachments), format!("{beside:?}"));
+        assert_eq!(format!("{:?}", call.attachments), format!("{attached:?}"));
     }
 }
 
@@ -61,9 +61,9 @@ proptest! {
             let outcome = Outcome::Done { reply: reply.clone(), sequence: seed.number };
             let bytes = answer(Ok(Prepared { outcome, unit: unit(&seed) }));
             let entity = seed.entity(EntityKind::Patient);
-            let (outcome, came) = decode_prepared::<Patient>(&bytes, &entity).unwrap();
+            let (outcome, received) = decode_prepared::<Patient>(&bytes, &entity).unwrap();
             prop_assert_eq!(outcome.into_reply(), Some(reply));
-            prop_assert_eq!(came, unit(&seed));
+            prop_assert_eq!(received, unit(&seed));
             let other = seed.entity(EntityKind::Device);
             let wrong = decode_prepared::<Patient>(&bytes, &other).err();
             prop_assert_eq!(wrong, Some(SubmitError::OutcomeUnknown));

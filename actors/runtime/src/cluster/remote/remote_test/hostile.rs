@@ -9,15 +9,15 @@ use super::*;
 /// One encoded message of each kind.
 static MESSAGES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
     let seed = Seed::plain();
-    let beside = attachments(&seed);
+    let attached = attachments(&seed);
     let mut messages = Vec::new();
     for command in patient::commands(&seed) {
         let sent = envelope(&seed, EntityKind::Patient, command);
-        messages.push(encode_submit::<Patient>(&sent, &beside).unwrap());
+        messages.push(encode_submit::<Patient>(&sent, &attached).unwrap());
     }
     for command in device::commands(&seed) {
         let sent = envelope(&seed, EntityKind::Device, command);
-        messages.push(encode_submit::<Device>(&sent, &beside).unwrap());
+        messages.push(encode_submit::<Device>(&sent, &attached).unwrap());
     }
     messages.push(encode_record(&drafts(&seed)[2], &rows(&seed)).unwrap());
     let done = |reply| Outcome::Done { reply, sequence: 1 };

@@ -33,10 +33,10 @@ fn unknown_fields_are_ignored() {
     let seed = Seed::plain();
     for command in patient::commands(&seed) {
         let sent = envelope(&seed, EntityKind::Patient, command);
-        let beside = attachments(&seed);
-        let words = call::SubmitCallRef { envelope: &sent, attachments: &beside };
+        let attached = attachments(&seed);
+        let call_ref = call::SubmitCallRef { envelope: &sent, attachments: &attached };
         let form = CallMessageType::Submit(EntityKind::Patient);
-        let bytes = framing::write(form, &newer(&words), REMOTE_CALL_BYTES_MAX).unwrap();
+        let bytes = framing::write(form, &newer(&call_ref), REMOTE_CALL_BYTES_MAX).unwrap();
         assert_eq!(submitted::<Patient>(&bytes).envelope, sent);
     }
     let failure = Failure::from(SubmitError::DiskFull);
@@ -48,10 +48,10 @@ fn unknown_fields_are_ignored() {
 fn an_unknown_command_is_rejected_entirely() {
     let seed = Seed::plain();
     let newer = envelope(&seed, EntityKind::Patient, NewerCommand::Transfuse { units: 2 });
-    let beside = Attachments::default();
-    let words = call::SubmitCallRef { envelope: &newer, attachments: &beside };
+    let attached = Attachments::default();
+    let call_ref = call::SubmitCallRef { envelope: &newer, attachments: &attached };
     let form = CallMessageType::Submit(EntityKind::Patient);
-    let bytes = framing::write(form, &words, REMOTE_CALL_BYTES_MAX).unwrap();
+    let bytes = framing::write(form, &call_ref, REMOTE_CALL_BYTES_MAX).unwrap();
     let (_, body) = framing::open(&bytes, REMOTE_CALL_BYTES_MAX).unwrap();
     assert_eq!(call::read_submit::<Patient>(body).unwrap_err(), Fault::Body);
     assert_eq!(Fault::Body.into_submit_error().code(), ErrorCode::BadRequest);
@@ -60,11 +60,12 @@ fn an_unknown_command_is_rejected_entirely() {
 #[test]
 fn a_missing_required_field_is_not_defaulted() {
     #[derive(Serialize)]
-    struct Beside {
+    struct NewerAttachments {
         once: bool,
         rows: Vec<u8>,
     }
-    let bytes = rmp_serde::to_vec_named(&Beside { once: true, rows: Vec::new() }).unwrap();
+    let bytes =
+        rmp_serde::to_vec_named(&NewerAttachments { once: true, rows: Vec::new() }).unwrap();
     assert_eq!(framing::read::<Attachments>(&bytes).unwrap_err(), Fault::Body);
 }
 
