@@ -148,3 +148,6 @@ pub struct Waiting {
     #[serde(default)]
     pub stalled_feeds: Vec<crate::feed::StalledFeed>,
 }
+
+/// The standard name of [`Waiting`].
+pub type WorkQueueCounts = Waiting;

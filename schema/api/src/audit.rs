@@ -236,3 +236,6 @@ pub struct DisclosureNoted {
     /// The recipient.
     pub recipient: String,
 }
+
+/// The standard name of [`DisclosureNoted`].
+pub type RecordedDisclosure = DisclosureNoted;

@@ -37,7 +37,7 @@ pub struct Node {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<String>,
     /// The drain mode: `for-restart`, `for-good`, or null. A drained node is assigned no shards.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub drain: Option<Option<String>>,
     /// When the node entered its current state.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,17 +66,17 @@ pub struct Node {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<usize>,
     /// The time since the responding node last saw this node renew its lease; null if it never has.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub lease_renewed_ms_ago: Option<Option<u64>>,
     /// The node's role in the control plane: `leader`, `follower` or `learner`; null if the node
     /// does not respond.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub role: Option<Option<String>>,
     /// The number of Raft log entries that the node has not yet applied.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub behind: Option<Option<u64>>,
     /// The node's load over the last minute; null if the node does not respond.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub load: Option<Option<NodeLoad>>,
     /// When the responding node started.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -165,7 +165,7 @@ pub struct Shard {
     /// The shard's load over the last minute; null if its owner does not respond.
     #[serde(
         default,
-        deserialize_with = "crate::value::said",
+        deserialize_with = "crate::value::present",
         skip_serializing_if = "Option::is_none"
     )]
     pub load: Option<Option<ShardLoad>>,
@@ -179,7 +179,7 @@ pub struct Shard {
     /// The owner according to the store. Present only in a cluster.
     #[serde(
         default,
-        deserialize_with = "crate::value::said",
+        deserialize_with = "crate::value::present",
         skip_serializing_if = "Option::is_none"
     )]
     pub stored: Option<Option<StoredOwner>>,
@@ -241,7 +241,7 @@ pub struct Raft {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// The leader; null if unknown.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub leader: Option<Option<u64>>,
     /// The current term.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -256,19 +256,19 @@ pub struct Raft {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub members: Option<Vec<u64>>,
     /// The index of the latest log entry.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub last_log_index: Option<Option<u64>>,
     /// The index of the latest entry that the responding node has applied.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub applied_index: Option<Option<u64>>,
     /// The index of the latest entry in the responding node's snapshot.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub snapshot_index: Option<Option<u64>>,
     /// Whether the group has a quorum and can make decisions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decides: Option<bool>,
     /// Time since the leader last heard from a majority.
-    #[serde(deserialize_with = "crate::value::said", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::value::present", skip_serializing_if = "Option::is_none")]
     pub quorum_heard_ms_ago: Option<Option<u64>>,
 }
 
@@ -318,6 +318,9 @@ pub struct Decided {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
 }
+
+/// The standard name of [`Decided`].
+pub type ControlDecision = Decided;
 
 /// The policies of the cluster.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

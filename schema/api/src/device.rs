@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::value::{Time, said};
+use crate::value::{Time, present};
 
 /// A device.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -84,10 +84,10 @@ pub struct Associated {
     pub device: String,
     /// The previous patient. This and the following fields are absent for a duplicate request whose
     /// original response is no longer stored.
-    #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub previous: Option<Option<String>>,
     /// The patient that the device is now associated with.
-    #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub association: Option<Option<Association>>,
 }
 
@@ -175,7 +175,7 @@ pub struct SamplesTaken {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_micros: Option<i64>,
     /// The patient; null if there is none.
-    #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub patient: Option<Option<String>>,
     /// The number of observations forwarded to the patient's record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -184,3 +184,6 @@ pub struct SamplesTaken {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<u32>,
 }
+
+/// The standard name of [`SamplesTaken`].
+pub type SamplesResult = SamplesTaken;

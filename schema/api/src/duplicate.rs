@@ -58,6 +58,9 @@ pub struct Otherwise {
     pub weight: f64,
 }
 
+/// The standard name of [`Otherwise`].
+pub type AlternativeExplanation = Otherwise;
+
 /// The score thresholds.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Thresholds {
@@ -85,6 +88,9 @@ pub struct TellApartRequest {
     pub other: String,
 }
 
+/// The standard name of [`TellApartRequest`].
+pub type NonMatchRequest = TellApartRequest;
+
 /// The confirmed decision.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ToldApart {
@@ -95,3 +101,6 @@ pub struct ToldApart {
     /// Always true.
     pub refused: bool,
 }
+
+/// The standard name of [`ToldApart`].
+pub type NonMatchResult = ToldApart;

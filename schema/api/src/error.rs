@@ -10,6 +10,9 @@ pub struct Refusal {
     pub error: Problem,
 }
 
+/// The standard name of [`Refusal`].
+pub type ErrorResponse = Refusal;
+
 /// The reason why a request failed. It never echoes content from the request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Problem {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::value::{Time, said};
+use crate::value::{Time, present};
 
 /// A page of facilities. Without `limit`, all facilities are returned.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -73,6 +73,9 @@ pub struct Taken {
     pub patients: u32,
 }
 
+/// The standard name of [`Taken`].
+pub type Occupancy = Taken;
+
 /// The forecast for one time.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Expected {
@@ -123,7 +126,7 @@ pub struct Bed {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encounter: Option<String>,
     /// When the patient was placed in the bed; null if unknown.
-    #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub since: Option<Option<Time>>,
     /// The patients for whom the bed is reserved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -143,7 +146,7 @@ pub struct Occupant {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encounter: Option<String>,
     /// When the patient arrived at this location; null if unknown.
-    #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub since: Option<Option<Time>>,
 }
 

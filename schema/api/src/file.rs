@@ -24,6 +24,9 @@ pub struct FileTaken {
     pub duplicate: bool,
 }
 
+/// The standard name of [`FileTaken`].
+pub type FileImportResult = FileTaken;
+
 /// A resource that was converted from a file.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileResource {

@@ -22,17 +22,17 @@ pub fn text() -> String {
 /// Builds the OpenAPI document.
 #[must_use]
 pub fn document() -> Value {
-    let mut taken = generator(Contract::Deserialize);
-    let mut answered = generator(Contract::Serialize);
-    let refusal = answered.subschema_for::<Refusal>();
+    let mut request_schemas = generator(Contract::Deserialize);
+    let mut response_schemas = generator(Contract::Serialize);
+    let refusal = response_schemas.subschema_for::<Refusal>();
     let mut paths = Map::new();
     for one in operations() {
-        let shown = operation(one, &mut taken, &mut answered);
+        let rendered = operation(one, &mut request_schemas, &mut response_schemas);
         let path = paths.entry(one.path).or_insert_with(|| json!({}));
-        path[one.method.name().to_lowercase()] = shown;
+        path[one.method.name().to_lowercase()] = rendered;
     }
-    let mut schemas = taken.take_definitions(true);
-    schemas.extend(answered.take_definitions(true));
+    let mut schemas = request_schemas.take_definitions(true);
+    schemas.extend(response_schemas.take_definitions(true));
     schemas.sort_keys();
     json!({
         "openapi": "3.1.0",
@@ -85,24 +85,24 @@ fn headers() -> Value {
 
 fn operation(
     one: &Operation,
-    taken: &mut SchemaGenerator,
-    answered: &mut SchemaGenerator,
+    request_schemas: &mut SchemaGenerator,
+    response_schemas: &mut SchemaGenerator,
 ) -> Value {
     let mut parameters = vec![json!({ "$ref": "#/components/parameters/Purpose" })];
     parameters.extend(parts(one.path));
     parameters.extend(one.parameters.iter().map(parameter));
-    let mut shown = json!({ "operationId": one.id, "summary": one.summary });
+    let mut rendered = json!({ "operationId": one.id, "summary": one.summary });
     match one.body {
         Body::Nothing => {}
         Body::Json(form, example) => {
             let example: Value = serde_json::from_str(example).unwrap_or_default();
-            let schema = (form.schema)(taken);
+            let schema = (form.schema)(request_schemas);
             let content = json!({ "application/json": { "schema": schema, "example": example } });
-            shown["requestBody"] = json!({ "content": content });
+            rendered["requestBody"] = json!({ "content": content });
         }
         Body::Bytes(about) => {
             let content = json!({ "application/octet-stream": {} });
-            shown["requestBody"] = json!({ "description": about, "content": content });
+            rendered["requestBody"] = json!({ "description": about, "content": content });
         }
     }
     if one.method == crate::operation::Method::Post {
@@ -112,13 +112,13 @@ fn operation(
         Answer::Json(form) => ("application/json", form),
         Answer::Events(form) => ("text/event-stream", form),
     };
-    let schema = (form.schema)(answered);
-    shown["parameters"] = Value::from(parameters);
-    shown["responses"] = json!({
+    let schema = (form.schema)(response_schemas);
+    rendered["parameters"] = Value::from(parameters);
+    rendered["responses"] = json!({
         "200": { "description": "Done.", "content": { media_type: { "schema": schema } } },
         "default": { "$ref": "#/components/responses/Refusal" },
     });
-    shown
+    rendered
 }
 
 /// Returns the name, example and description of each parameter in a path.
@@ -143,12 +143,12 @@ fn parameter(one: &Parameter) -> Value {
         Holds::Instant => json!({ "type": "string", "format": "date-time" }),
         Holds::Word(words) => json!({ "type": "string", "enum": words }),
     };
-    let mut shown =
+    let mut rendered =
         json!({ "name": one.name, "in": "query", "description": one.about, "schema": schema });
     if one.needed.is_some() {
-        shown["required"] = true.into();
+        rendered["required"] = true.into();
     }
-    shown
+    rendered
 }
 
 #[cfg(test)]
@@ -183,14 +183,14 @@ mod tests {
 
     #[test]
     fn a_type_used_in_requests_and_responses_has_one_schema() {
-        let (mut taken, mut answered) =
+        let (mut request_schemas, mut response_schemas) =
             (generator(Contract::Deserialize), generator(Contract::Serialize));
         for one in operations() {
-            operation(one, &mut taken, &mut answered);
+            operation(one, &mut request_schemas, &mut response_schemas);
         }
-        let answered = answered.take_definitions(true);
-        for (name, schema) in taken.take_definitions(true) {
-            assert!(answered.get(&name).is_none_or(|other| *other == schema), "{name}");
+        let response_schemas = response_schemas.take_definitions(true);
+        for (name, schema) in request_schemas.take_definitions(true) {
+            assert!(response_schemas.get(&name).is_none_or(|other| *other == schema), "{name}");
         }
     }
 

@@ -44,6 +44,9 @@ pub enum Holds {
     Word(&'static [&'static str]),
 }
 
+/// The standard name of [`Holds`].
+pub type ParameterType = Holds;
+
 /// A query parameter. Words in its name are separated by `-`; `_` is also accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Parameter {

@@ -114,6 +114,9 @@ pub struct Mended {
     pub stopped: Option<Replayed>,
 }
 
+/// The standard name of [`Mended`].
+pub type RepairResult = Mended;
+
 /// A request to discard an item.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DiscardRequest {

@@ -32,6 +32,9 @@ pub struct QueryAnswer {
     pub seconds: f64,
 }
 
+/// The standard name of [`QueryAnswer`].
+pub type QueryResult = QueryAnswer;
+
 /// A column of a query result.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Column {

@@ -105,6 +105,9 @@ pub struct Touched {
     pub complete: bool,
 }
 
+/// The standard name of [`Touched`].
+pub type AccessedPatients = Touched;
+
 /// A user's accesses to one patient.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TouchedPatient {

@@ -92,6 +92,9 @@ pub struct Arrivals {
     pub refused_today: u64,
 }
 
+/// The standard name of [`Arrivals`].
+pub type TrafficStatistics = Arrivals;
+
 /// The traffic of all sources on all nodes.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -199,6 +202,9 @@ pub struct Rehearsal {
     pub patients: Vec<Rehearsed>,
 }
 
+/// The standard name of [`Rehearsal`].
+pub type DryRunResult = Rehearsal;
+
 /// The header of a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MessageHeader {
@@ -236,6 +242,9 @@ pub struct Rehearsed {
     /// The reason why the patient's record would reject the message.
     pub refused: Option<Reason>,
 }
+
+/// The standard name of [`Rehearsed`].
+pub type DryRunEffect = Rehearsed;
 
 /// The reason why a record would reject a message.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

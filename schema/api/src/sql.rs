@@ -43,6 +43,9 @@ pub struct SqlAnswer {
     pub incomplete_tables: Vec<String>,
 }
 
+/// The standard name of [`SqlAnswer`].
+pub type SqlResult = SqlAnswer;
+
 /// A column of a result or table.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SqlColumn {

@@ -5,7 +5,7 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 
-use crate::value::{Number, Time, kept, said};
+use crate::value::{Number, Time, kept, present};
 use crate::view::Usual;
 
 /// A page of a patient's timeline.
@@ -18,7 +18,7 @@ pub struct Timeline {
     /// Whether more events follow.
     pub truncated: bool,
     /// Token for the next page, to be passed as `after`; null on the last page.
-    #[serde(default, deserialize_with = "said", skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub next: Option<Option<String>>,
 }
 

@@ -22,6 +22,9 @@ pub struct UnusualList {
     pub complete: bool,
 }
 
+/// The standard name of [`UnusualList`].
+pub type AccessAnomalyList = UnusualList;
+
 /// An activity that a user performed more often than usual.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Unusual {
@@ -45,3 +48,6 @@ pub struct Unusual {
     /// The API path of the audit records.
     pub records: String,
 }
+
+/// The standard name of [`Unusual`].
+pub type AccessAnomaly = Unusual;

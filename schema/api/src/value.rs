@@ -51,7 +51,7 @@ pub struct Document(pub Value);
 
 /// Deserialises a field that can be absent (`None`), null (`Some(None)`) or present
 /// (`Some(Some(..))`).
-pub(crate) fn said<'de, D, T>(deserializer: D) -> Result<Option<Option<T>>, D::Error>
+pub(crate) fn present<'de, D, T>(deserializer: D) -> Result<Option<Option<T>>, D::Error>
 where
     D: Deserializer<'de>,
     T: Deserialize<'de>,

@@ -176,6 +176,9 @@ pub struct Earlier {
     pub observed_at: Time,
 }
 
+/// The standard name of [`Earlier`].
+pub type EarlierValue = Earlier;
+
 /// A reference range in the unit of the measure. Either limit can be absent.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Usual {
@@ -184,6 +187,9 @@ pub struct Usual {
     /// The upper limit.
     pub high: Option<Number>,
 }
+
+/// The standard name of [`Usual`].
+pub type ReferenceRange = Usual;
 
 /// The alerts of a patient.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -83,7 +83,7 @@ impl Source<'_> {
                 .flat_map(|name| parts(address, name)),
         );
         let one = |name| address.child(name).and_then(part);
-        let mut said = prune_empty(json!({
+        let mut converted = prune_empty(json!({
             "line": lines,
             "city": one("city"),
             "district": one("county"),
@@ -91,23 +91,23 @@ impl Source<'_> {
             "postalCode": one("postalCode"),
             "country": one("country"),
         }));
-        if said.is_null() {
+        if converted.is_null() {
             let Some(text) = part(address) else { return Value::Null };
-            said = json!({ "text": text });
+            converted = json!({ "text": text });
         }
         for code in address.attribute("use").unwrap_or_default().split_whitespace() {
             match code {
-                "H" | "HP" | "HV" => said["use"] = json!("home"),
-                "WP" | "DIR" | "PUB" => said["use"] = json!("work"),
-                "TMP" => said["use"] = json!("temp"),
-                "BAD" => said["use"] = json!("old"),
-                "PST" => said["type"] = json!("postal"),
-                "PHYS" => said["type"] = json!("physical"),
+                "H" | "HP" | "HV" => converted["use"] = json!("home"),
+                "WP" | "DIR" | "PUB" => converted["use"] = json!("work"),
+                "TMP" => converted["use"] = json!("temp"),
+                "BAD" => converted["use"] = json!("old"),
+                "PST" => converted["type"] = json!("postal"),
+                "PHYS" => converted["type"] = json!("physical"),
                 _ => {}
             }
         }
-        said["period"] = self.period(address.child("useablePeriod"));
-        prune_empty(said)
+        converted["period"] = self.period(address.child("useablePeriod"));
+        prune_empty(converted)
     }
 
     /// Converts telecom elements to `ContactPoint`s.

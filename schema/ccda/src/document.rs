@@ -94,9 +94,9 @@ impl<'a> Document<'a> {
     pub(crate) fn name(&self, element: &Element) -> DraftName {
         let id = element.children("id").find_map(id_name);
         let id = id.unwrap_or_else(|| {
-            let mut said = Vec::new();
-            content(element, &mut said);
-            short_digest(&said)
+            let mut buffer = Vec::new();
+            content(element, &mut buffer);
+            short_digest(&buffer)
         });
         self.own_name(&id)
     }
@@ -128,19 +128,19 @@ impl<'a> Document<'a> {
         }
         let kind = resource["resourceType"].as_str().unwrap_or_default().to_owned();
         let DraftName::World(plain) = &name else {
-            return self.insert(kind, name, (element, resource));
+            return self.insert(kind, name, element, resource);
         };
         let plain = plain.clone();
         let mut name = name;
         for copy in 2_usize.. {
             let Some(index) = self.known.get(&(kind.clone(), name.clone())) else { break };
-            let Some(made) = self.drafts.get_mut(*index) else { break };
-            if merge_resource(&mut made.resource, &resource, kind == "Encounter") {
+            let Some(built) = self.drafts.get_mut(*index) else { break };
+            if merge_resource(&mut built.resource, &resource, kind == "Encounter") {
                 return reference(&link(&kind, &name), "");
             }
             name = DraftName::World(format!("{plain}~{copy}"));
         }
-        let reference = self.insert(kind, name, (element, resource));
+        let reference = self.insert(kind, name, element, resource);
         if let Some(flag) = trigger(element) {
             self.triggers.insert(target(&reference).to_owned(), flag);
         }
@@ -148,17 +148,23 @@ impl<'a> Document<'a> {
     }
 
     /// Adds a resource under an unused name.
-    pub(crate) fn insert(&mut self, kind: String, name: DraftName, of: (&Element, Value)) -> Value {
+    pub(crate) fn insert(
+        &mut self,
+        kind: String,
+        name: DraftName,
+        element: &Element,
+        resource: Value,
+    ) -> Value {
         let link = link(&kind, &name);
         self.known.insert((kind, name.clone()), self.drafts.len());
-        self.drafts.push(ConvertedResource { name, serial: of.0.serial, resource: of.1 });
+        self.drafts.push(ConvertedResource { name, serial: element.serial, resource });
         reference(&link, "")
     }
 
     /// Returns the resource that was added under a name.
     pub(crate) fn find_resource(&self, kind: &str, name: &DraftName) -> Option<&Value> {
         let index = self.known.get(&(kind.to_owned(), name.clone()))?;
-        self.drafts.get(*index).map(|made| &made.resource)
+        self.drafts.get(*index).map(|built| &built.resource)
     }
 
     /// Sets a field of the referenced resource, unless it is already set.
@@ -167,11 +173,11 @@ impl<'a> Document<'a> {
             return;
         };
         let index = self.known.get(&(kind.to_owned(), name)).copied();
-        let made = index.and_then(|index| self.drafts.get_mut(index));
-        if let Some(made) = made
-            && made.resource.get(member).is_none()
+        let built = index.and_then(|index| self.drafts.get_mut(index));
+        if let Some(built) = built
+            && built.resource.get(member).is_none()
         {
-            made.resource[member] = value.clone();
+            built.resource[member] = value.clone();
         }
     }
 
@@ -181,12 +187,12 @@ impl<'a> Document<'a> {
             return;
         };
         let index = self.known.get(&(kind.to_owned(), name)).copied();
-        let made = index.and_then(|index| self.drafts.get_mut(index));
-        let Some(made) = made.filter(|_| !value.is_null()) else { return };
-        match made.resource.get_mut(member) {
+        let built = index.and_then(|index| self.drafts.get_mut(index));
+        let Some(built) = built.filter(|_| !value.is_null()) else { return };
+        match built.resource.get_mut(member) {
             Some(Value::Array(all)) if all.contains(&value) => {}
             Some(Value::Array(all)) => all.push(value),
-            Some(_) | None => made.resource[member] = json!([value]),
+            Some(_) | None => built.resource[member] = json!([value]),
         }
     }
 
@@ -209,12 +215,13 @@ impl<'a> Document<'a> {
     /// Returns all resources and faults as one `Part`.
     pub(crate) fn finish(self, root: &Element) -> Part {
         let faults = self.source.into_faults();
-        let wanted = self.drafts.iter().map(|made| made.serial);
-        let wanted = wanted.chain(faults.keys().map(|(serial, _)| *serial)).collect();
-        let places = element_paths(root, &wanted);
+        let requested = self.drafts.iter().map(|built| built.serial);
+        let requested = requested.chain(faults.keys().map(|(serial, _)| *serial)).collect();
+        let places = element_paths(root, &requested);
         let place = |serial| places.get(&serial).cloned().unwrap_or_default();
         let drafts = self.drafts.into_iter();
-        let drafts = drafts.map(|made| Draft::new(made.name, place(made.serial), made.resource));
+        let drafts =
+            drafts.map(|built| Draft::new(built.name, place(built.serial), built.resource));
         let left = faults.iter();
         let left =
             left.map(|((serial, reason), code)| SkippedItem::new(*code, place(*serial), *reason));
@@ -235,18 +242,20 @@ fn main_code(resource: &Value) -> Option<&str> {
 
 /// Merges a resource into an earlier mention of it. Returns `false` if they conflict, which means
 /// that they are different resources.
-fn merge_resource(there: &mut Value, said: &Value, can_differ: bool) -> bool {
-    let (Some(there), Some(said)) = (there.as_object_mut(), said.as_object()) else { return false };
+fn merge_resource(there: &mut Value, incoming: &Value, can_differ: bool) -> bool {
+    let (Some(there), Some(incoming)) = (there.as_object_mut(), incoming.as_object()) else {
+        return false;
+    };
     let agrees = |(name, value): (&String, &Value)| {
         let known = there.get(name);
         known.is_none_or(|known| known == value || known.is_array())
             || can_differ
             || CAN_DIFFER.contains(&name.as_str())
     };
-    if !said.iter().all(agrees) {
+    if !incoming.iter().all(agrees) {
         return false;
     }
-    for (name, value) in said {
+    for (name, value) in incoming {
         match (there.get_mut(name), value) {
             (None, value) => {
                 there.insert(name.clone(), value.clone());
@@ -264,8 +273,8 @@ fn merge_resource(there: &mut Value, said: &Value, can_differ: bool) -> bool {
 }
 
 /// Copies the fields that are missing from the target.
-fn fill(there: &mut Map<String, Value>, said: &Map<String, Value>) {
-    for (name, value) in said {
+fn fill(there: &mut Map<String, Value>, incoming: &Map<String, Value>) {
+    for (name, value) in incoming {
         if !there.contains_key(name) {
             there.insert(name.clone(), value.clone());
         }
@@ -278,21 +287,21 @@ pub(crate) fn short_digest(bytes: &[u8]) -> String {
 }
 
 /// Serialises the content of an element for hashing, without its references into the narrative.
-fn content(element: &Element, said: &mut Vec<u8>) {
-    said.extend_from_slice(element.name.as_bytes());
+fn content(element: &Element, buffer: &mut Vec<u8>) {
+    buffer.extend_from_slice(element.name.as_bytes());
     for (name, value) in element.attributes() {
         for text in ["\u{1}", name, "\u{2}", value] {
-            said.extend_from_slice(text.as_bytes());
+            buffer.extend_from_slice(text.as_bytes());
         }
     }
     for node in &element.content {
         match node {
             Node::Element(child) if POINTERS.contains(&&*child.name) => {}
-            Node::Element(child) => content(child, said),
-            Node::Text(text) => said.extend_from_slice(text.trim().as_bytes()),
+            Node::Element(child) => content(child, buffer),
+            Node::Text(text) => buffer.extend_from_slice(text.trim().as_bytes()),
         }
     }
-    said.push(3);
+    buffer.push(3);
 }
 
 /// Returns the trigger code extension if a code of this statement triggered the case report.

@@ -5,20 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::xml::Element;
 
 /// Returns the paths of the elements with the given serials, in one traversal of the document.
-pub(crate) fn element_paths(root: &Element, wanted: &BTreeSet<u32>) -> BTreeMap<u32, String> {
+pub(crate) fn element_paths(root: &Element, requested: &BTreeSet<u32>) -> BTreeMap<u32, String> {
     let mut found = BTreeMap::new();
     let mut steps = vec![root.name.to_string()];
-    walk(root, &mut steps, wanted, &mut found);
+    walk(root, &mut steps, requested, &mut found);
     found
 }
 
 fn walk(
     element: &Element,
     steps: &mut Vec<String>,
-    wanted: &BTreeSet<u32>,
+    requested: &BTreeSet<u32>,
     found: &mut BTreeMap<u32, String>,
 ) {
-    if wanted.contains(&element.serial) {
+    if requested.contains(&element.serial) {
         found.insert(element.serial, steps.join("."));
     }
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
@@ -30,7 +30,7 @@ fn walk(
         *before += 1;
         let name = &child.name;
         steps.push(if *all > 1 { format!("{name}[{before}]") } else { name.to_string() });
-        walk(child, steps, wanted, &mut *found);
+        walk(child, steps, requested, &mut *found);
         steps.pop();
     }
 }

@@ -53,11 +53,11 @@ impl Source<'_> {
     /// Converts a `PQ` to a `Quantity`. Returns null if it has no value.
     pub(crate) fn quantity(&self, element: Option<&Element>) -> Value {
         let Some(element) = element else { return Value::Null };
-        let said = |one: &Element| {
+        let converted = |one: &Element| {
             let unit = one.attribute("unit").or_else(|| one.attribute("code")).unwrap_or_default();
             one.attribute("value").map(|value| quantity(value, unit))
         };
-        match said(element).or_else(|| element.children("translation").find_map(said)) {
+        match converted(element).or_else(|| element.children("translation").find_map(converted)) {
             Some(Value::Null) => {
                 self.fault(element, "the value is not a number");
                 Value::Null
@@ -76,7 +76,7 @@ impl Source<'_> {
     pub(crate) fn value(&self, element: &Element) -> Option<(&'static str, Value)> {
         let kind = element.attribute("type").unwrap_or_default();
         let kind = kind.rsplit(':').next().unwrap_or_default();
-        let said = match kind {
+        let converted = match kind {
             "PQ" | "MO" => ("Quantity", self.quantity(Some(element))),
             "REAL" => ("Quantity", self.quantity(Some(element))),
             "INT" => self.integer(element),
@@ -89,7 +89,7 @@ impl Source<'_> {
             "ST" | "ED" | "SC" | "ON" | "PN" | "II" | "ADXP" => self.text(element),
             _ => self.infer_value(element),
         };
-        (!said.1.is_null()).then_some(said)
+        (!converted.1.is_null()).then_some(converted)
     }
 
     /// Converts a value of unknown type by inferring the type from its content.

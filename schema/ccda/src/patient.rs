@@ -74,10 +74,10 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, role: &'a Element) -> Result
         "telecom": source.telecoms(role),
         "address": source.addresses(role),
     });
-    let mut shown = String::new();
+    let mut display_text = String::new();
     if let Some(patient) = role.child("patient") {
         let names = source.names(patient);
-        shown = display(&names);
+        display_text = display(&names);
         resource["name"] = json!(names);
         put_demographics(document, patient, &mut resource);
     }
@@ -85,8 +85,8 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, role: &'a Element) -> Result
     let owner = owner.map(|owner| document.organization(owner)).unwrap_or_default();
     resource["managingOrganization"] = owner;
     let resource = schema_conversion::strip_empty_json(resource);
-    document.person = reference(&link("Patient", &name), &shown);
-    document.insert("Patient".to_owned(), name, (role, resource));
+    document.person = reference(&link("Patient", &name), &display_text);
+    document.insert("Patient".to_owned(), name, role, resource);
     Ok(())
 }
 

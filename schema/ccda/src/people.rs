@@ -89,8 +89,8 @@ impl<'a> Document<'a> {
         if names.is_empty() {
             // Without a name, refer to the practitioner only if one with this identifier was
             // already added.
-            let made = world.filter(|name| self.find_resource("Practitioner", name).is_some());
-            return made.map(|name| staff(&name, "")).unwrap_or_default();
+            let built = world.filter(|name| self.find_resource("Practitioner", name).is_some());
+            return built.map(|name| staff(&name, "")).unwrap_or_default();
         }
         let display = display(&names);
         let identifiers: Vec<Value> =
@@ -103,9 +103,9 @@ impl<'a> Document<'a> {
             "address": self.source.addresses(role),
         }));
         let is_other = |name: &DraftName| {
-            let made = self.find_resource("Practitioner", name);
-            made.is_some_and(|made| {
-                name_match_key(&made["name"]) != name_match_key(&resource["name"])
+            let built = self.find_resource("Practitioner", name);
+            built.is_some_and(|built| {
+                name_match_key(&built["name"]) != name_match_key(&resource["name"])
             })
         };
         let name = world.filter(|name| !is_other(name));
@@ -215,7 +215,7 @@ impl<'a> Document<'a> {
     ) -> Value {
         let kind = resource["resourceType"].as_str().unwrap_or_default().to_owned();
         if self.find_resource(&kind, &name).is_none() {
-            self.insert(kind.clone(), name.clone(), (of, resource));
+            self.insert(kind.clone(), name.clone(), of, resource);
         }
         reference(&schema_conversion::link(&kind, &name), display)
     }

@@ -250,11 +250,11 @@ pub(crate) fn no_known(code: &str, display: &str) -> Value {
 
 /// Returns whether a negated entry has no code or only a generic one, which means that the patient
 /// has nothing of that kind.
-pub(crate) fn negates_all(element: &Element, said: &Value) -> bool {
+pub(crate) fn negates_all(element: &Element, coded_value: &Value) -> bool {
     /// The generic SNOMED CT codes for medication, procedure and vaccine.
     const KINDS: [&str; 3] = ["410942007", "71388002", "787859002"];
-    let code = said["coding"][0]["code"].as_str();
-    let is_any = said.is_null() || code.is_some_and(|code| KINDS.contains(&code));
+    let code = coded_value["coding"][0]["code"].as_str();
+    let is_any = coded_value.is_null() || code.is_some_and(|code| KINDS.contains(&code));
     is_any && element.attribute("negationInd") == Some("true")
 }
 

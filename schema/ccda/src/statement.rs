@@ -284,11 +284,11 @@ impl<'a> Statement<'a> {
 
 /// Adds the resources for the statements nested in a statement.
 pub(crate) fn inner<'a>(document: &mut Document<'a>, statement: Statement<'a>) -> Vec<Value> {
-    let mut made = Vec::new();
+    let mut built = Vec::new();
     for part in parts(statement.element) {
-        made.extend(read(document, statement.part(part)));
+        built.extend(read(document, statement.part(part)));
     }
-    made
+    built
 }
 
 /// Returns whether a reference points to a resource of the given type.

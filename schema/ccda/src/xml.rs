@@ -21,8 +21,8 @@ const NARRATIVE_ELEMENT_BYTES: usize = 256;
 const ELEMENT_BYTES: usize = 448;
 /// The number of children of one element above which each further child is charged
 /// [`LISTED_ELEMENT_BYTES`]. Entries are exempt because they have their own limit.
-const CHILDREN_USUAL: usize = 1_000;
-/// The estimated size in bytes of each child beyond `CHILDREN_USUAL`, such as a name, address or
+const CHILDREN_TYPICAL: usize = 1_000;
+/// The estimated size in bytes of each child beyond `CHILDREN_TYPICAL`, such as a name, address or
 /// identifier, across all copies of its resource.
 const LISTED_ELEMENT_BYTES: usize = 8_192;
 /// Estimated bytes of an attribute.
@@ -244,7 +244,7 @@ impl Tree {
         let name: Box<str> = String::from_utf8_lossy(start.local_name().as_ref()).into();
         self.narratives += usize::from(self.narratives > 0 || *name == *"text");
         let is_listed =
-            self.open.last().is_some_and(|parent| parent.content.len() > CHILDREN_USUAL)
+            self.open.last().is_some_and(|parent| parent.content.len() > CHILDREN_TYPICAL)
                 && !matches!(&*name, "entry" | "component");
         let cost = match (self.narratives > 0, is_listed) {
             (true, _) => NARRATIVE_ELEMENT_BYTES,

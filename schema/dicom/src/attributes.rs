@@ -35,8 +35,8 @@ pub struct Attributes(BTreeMap<(u16, u16), AttributeValue>);
 
 impl std::fmt::Debug for Attributes {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let shown = self.0.iter().map(|((group, element), value)| (Tag(*group, *element), value));
-        formatter.debug_map().entries(shown).finish()
+        let entries = self.0.iter().map(|((group, element), value)| (Tag(*group, *element), value));
+        formatter.debug_map().entries(entries).finish()
     }
 }
 
@@ -44,14 +44,14 @@ impl Attributes {
     /// Reads the selected attributes of a data set. Content that exceeds the
     /// [`limits`](crate::limits) is skipped.
     #[must_use]
-    pub fn read(elements: Elements<'_>, is_wanted: impl Fn(Tag) -> bool) -> Self {
+    pub fn read(elements: Elements<'_>, is_selected: impl Fn(Tag) -> bool) -> Self {
         let mut reading = Reading {
             charsets: Charsets::default(),
             bytes_left: ATTRIBUTES_BYTES_MAX,
             value_bytes_max: VALUE_BYTES_MAX,
             items_max: KEPT_ITEMS_MAX,
         };
-        reading.attributes(elements, &is_wanted, 0)
+        reading.attributes(elements, &is_selected, 0)
     }
 
     /// Reads a complete query identifier or object list, without size limits. The caller must limit
@@ -119,9 +119,9 @@ impl Attributes {
 
     /// Returns a copy with only the selected attributes.
     #[must_use]
-    pub fn only(&self, is_wanted: impl Fn(Tag) -> bool) -> Self {
-        let wanted = self.iter().filter(|(tag, _)| is_wanted(*tag));
-        Self(wanted.map(|(tag, value)| ((tag.0, tag.1), value.clone())).collect())
+    pub fn only(&self, is_selected: impl Fn(Tag) -> bool) -> Self {
+        let requested = self.iter().filter(|(tag, _)| is_selected(*tag));
+        Self(requested.map(|(tag, value)| ((tag.0, tag.1), value.clone())).collect())
     }
 
     /// Copies the attributes from `other` that are missing here.
@@ -167,7 +167,7 @@ impl Reading {
     fn attributes(
         &mut self,
         elements: Elements<'_>,
-        is_wanted: &dyn Fn(Tag) -> bool,
+        is_selected: &dyn Fn(Tag) -> bool,
         depth: usize,
     ) -> Attributes {
         let (mut read, before) = (Attributes::default(), self.charsets);
@@ -179,7 +179,7 @@ impl Reading {
             if element.tag >= tags::PIXEL_DATA {
                 break;
             }
-            if !is_wanted(element.tag) {
+            if !is_selected(element.tag) {
                 continue;
             }
             let value = if depth == 0 && is_identifying(element.tag) {

@@ -141,25 +141,25 @@ impl PatientRecord {
         let (system, number) = issuer_and_patient_id(&attributes, issuer);
         let own = self.identifier(&system, &number);
         let system = own.map_or(system.as_str(), |own| own.system.as_str());
-        let (asked_system, asked_number) = issuer_and_patient_id(keys, "");
-        let has_issuer = !asked_system.is_empty() && !asked_system.contains(['*', '?']);
-        let wanted_system = if has_issuer { asked_system.as_str() } else { system };
-        let asked = self.demographics.identifiers.iter().find(|one| {
-            *one.value.expose() == asked_number
+        let (requested_system, requested_number) = issuer_and_patient_id(keys, "");
+        let has_issuer = !requested_system.is_empty() && !requested_system.contains(['*', '?']);
+        let expected_system = if has_issuer { requested_system.as_str() } else { system };
+        let requested = self.demographics.identifiers.iter().find(|one| {
+            *one.value.expose() == requested_number
                 && is_record_number(one)
-                && (self.same_authority)(&one.system, wanted_system)
-                && (asked_number == number || !self.is_retired(one))
+                && (self.same_authority)(&one.system, expected_system)
+                && (requested_number == number || !self.is_retired(one))
         });
-        if asked.is_some() {
-            attributes.set(tags::PATIENT_ID, asked_number.as_str());
+        if requested.is_some() {
+            attributes.set(tags::PATIENT_ID, requested_number.as_str());
         }
-        if asked.is_some() && has_issuer {
-            if !(self.same_authority)(system, wanted_system) {
+        if requested.is_some() && has_issuer {
+            if !(self.same_authority)(system, expected_system) {
                 Coercion { remove: ISSUER.to_vec(), ..Coercion::default() }.update(&mut attributes);
             }
             // The response identifies the issuer in the same way as the query.
             let mut named = Attributes::default();
-            set_issuer(&mut named, wanted_system);
+            set_issuer(&mut named, expected_system);
             let local = keys.first(tags::ISSUER_OF_PATIENT_ID);
             if !local.is_empty() {
                 named.set(tags::ISSUER_OF_PATIENT_ID, local);

@@ -23,7 +23,7 @@ impl Query {
     #[must_use]
     pub fn matches(&self, level: Level, held: &Attributes) -> bool {
         let of_level = self.keys.iter().filter(|(tag, _)| attribute_level(*tag) == Some(level));
-        of_level.into_iter().all(|(tag, wanted)| self.key_matches(tag, wanted, held.get(tag)))
+        of_level.into_iter().all(|(tag, requested)| self.key_matches(tag, requested, held.get(tag)))
     }
 
     /// Returns whether the keys match an object that has attributes of all levels. Keys for
@@ -31,7 +31,7 @@ impl Query {
     #[must_use]
     pub fn matches_all(&self, held: &Attributes) -> bool {
         let known = self.keys.iter().filter_map(|(tag, key)| Some((tag, key, held.get(tag)?)));
-        known.into_iter().all(|(tag, wanted, held)| self.key_matches(tag, wanted, Some(held)))
+        known.into_iter().all(|(tag, requested, held)| self.key_matches(tag, requested, Some(held)))
     }
 
     /// Returns whether any key restricts the given level.
@@ -39,7 +39,7 @@ impl Query {
     pub fn narrows(&self, level: Level) -> bool {
         self.keys
             .iter()
-            .any(|(tag, wanted)| attribute_level(tag) == Some(level) && !is_universal(wanted))
+            .any(|(tag, requested)| attribute_level(tag) == Some(level) && !is_universal(requested))
     }
 
     /// Returns the exact values of a single-value or list key. Returns an empty list if the key is
@@ -67,75 +67,77 @@ impl Query {
     fn key_matches(
         &self,
         tag: Tag,
-        wanted: &AttributeValue,
+        requested: &AttributeValue,
         held: Option<&AttributeValue>,
     ) -> bool {
-        if is_universal(wanted) {
+        if is_universal(requested) {
             return true;
         }
-        match (wanted, held) {
-            (AttributeValue::Text(wanted), Some(AttributeValue::Text(held))) => {
-                self.text_matches(tag, wanted, held)
+        match (requested, held) {
+            (AttributeValue::Text(requested), Some(AttributeValue::Text(held))) => {
+                self.text_matches(tag, requested, held)
             }
-            (AttributeValue::Items(wanted), Some(AttributeValue::Items(held))) => {
-                let Some(wanted) = wanted.first() else { return true };
+            (AttributeValue::Items(requested), Some(AttributeValue::Items(held))) => {
+                let Some(requested) = requested.first() else { return true };
                 held.iter().any(|held| {
-                    wanted.iter().all(|(tag, value)| self.key_matches(tag, value, held.get(tag)))
+                    requested.iter().all(|(tag, value)| self.key_matches(tag, value, held.get(tag)))
                 })
             }
             (AttributeValue::Text(_) | AttributeValue::Items(_), _) => false,
         }
     }
 
-    fn text_matches(&self, tag: Tag, wanted: &str, held: &str) -> bool {
+    fn text_matches(&self, tag: Tag, requested: &str, held: &str) -> bool {
         let vr = vr_of(tag);
         let held: Vec<&str> = held.split('\\').collect();
         let any = |one: &dyn Fn(&str) -> bool| held.iter().any(|held| one(held));
         if matches!(vr, VR::DA | VR::TM | VR::DT) {
-            return any(&|held| in_range(vr, wanted, held));
+            return any(&|held| in_range(vr, requested, held));
         }
         if vr == VR::PN {
-            return any(&|held| self.name_matches(wanted, held));
+            return any(&|held| self.name_matches(requested, held));
         }
         if matches!(vr, VR::LT | VR::ST | VR::UT) {
-            return like(wanted.trim_end(), &held.join("\\"));
+            return like(requested.trim_end(), &held.join("\\"));
         }
         let is_literal = matches!(vr, VR::UI | VR::AS | VR::AT | VR::DS | VR::IS)
             || matches!(vr, VR::US | VR::SS | VR::UL | VR::SL | VR::FL | VR::FD);
-        wanted.split('\\').map(str::trim).any(|wanted| {
+        requested.split('\\').map(str::trim).any(|requested| {
             any(&|held| {
-                let is_same = wanted == held.trim() || same_number(vr, wanted, held);
-                is_same || (!is_literal && like(wanted, held.trim()))
+                let is_same = requested == held.trim() || same_number(vr, requested, held);
+                is_same || (!is_literal && like(requested, held.trim()))
             })
         })
     }
 
     /// Matches names case-insensitively, by component group: alphabetic, ideographic and phonetic.
-    fn name_matches(&self, wanted: &str, held: &str) -> bool {
-        let (wanted, held) = (wanted.to_lowercase(), held.to_lowercase());
+    fn name_matches(&self, requested: &str, held: &str) -> bool {
+        let (requested, held) = (requested.to_lowercase(), held.to_lowercase());
         if self.is_fuzzy {
             let words = |text: &str| -> Vec<String> {
                 let words = text.split(['^', '=', ' ', ',', '*', '-']);
                 words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
             };
             let held = words(&held);
-            return words(&wanted).iter().all(|word| held.iter().any(|one| one.starts_with(word)));
+            return words(&requested)
+                .iter()
+                .all(|word| held.iter().any(|one| one.starts_with(word)));
         }
         let plain = |group: &str| group.trim_end_matches(['^', ' ']).to_owned();
-        if wanted.contains('=') {
+        if requested.contains('=') {
             let mut held = held.split('=');
-            return wanted.split('=').all(|wanted| {
+            return requested.split('=').all(|requested| {
                 let held = held.next().unwrap_or_default();
-                plain(wanted).is_empty() || like(&plain(wanted), &plain(held))
+                plain(requested).is_empty() || like(&plain(requested), &plain(held))
             });
         }
-        held.split('=').any(|held| like(&plain(&wanted), &plain(held)))
+        held.split('=').any(|held| like(&plain(&requested), &plain(held)))
     }
 }
 
 /// Whether a key matches everything.
-fn is_universal(wanted: &AttributeValue) -> bool {
-    match wanted {
+fn is_universal(requested: &AttributeValue) -> bool {
+    match requested {
         AttributeValue::Text(text) => text.trim().is_empty() || text.trim() == "*",
         AttributeValue::Items(items) => {
             let all = |item: &Attributes| item.iter().all(|(_, value)| is_universal(value));
@@ -145,9 +147,9 @@ fn is_universal(wanted: &AttributeValue) -> bool {
 }
 
 /// Compares integer strings numerically, so that `007` equals `7`.
-fn same_number(vr: VR, wanted: &str, held: &str) -> bool {
+fn same_number(vr: VR, requested: &str, held: &str) -> bool {
     let number = |text: &str| text.trim().parse::<i64>().ok();
-    vr == VR::IS && number(wanted).is_some_and(|wanted| number(held) == Some(wanted))
+    vr == VR::IS && number(requested).is_some_and(|requested| number(held) == Some(requested))
 }
 
 /// Matches a text against a pattern in which `*` matches any text and `?` one character. The cost
@@ -162,7 +164,7 @@ fn like(pattern: &str, text: &str) -> bool {
                 star = Some((at, in_text));
                 at += 1;
             }
-            Some(wanted) if *wanted == '?' || text.get(in_text) == Some(wanted) => {
+            Some(requested) if *requested == '?' || text.get(in_text) == Some(requested) => {
                 at += 1;
                 in_text += 1;
             }
@@ -178,7 +180,7 @@ fn like(pattern: &str, text: &str) -> bool {
 
 /// Returns whether a date or time matches a single value or a range. A less precise value covers
 /// its entire period.
-fn in_range(vr: VR, wanted: &str, held: &str) -> bool {
+fn in_range(vr: VR, requested: &str, held: &str) -> bool {
     let digits = |text: &str| -> String {
         let text = text.trim();
         // The time zone of a date-time is ignored, because both values come from the same site.
@@ -189,25 +191,27 @@ fn in_range(vr: VR, wanted: &str, held: &str) -> bool {
     if held.is_empty() {
         return false;
     }
-    wanted.split('\\').any(|wanted| {
-        let wanted = wanted.trim();
-        match wanted.split_once('-') {
+    requested.split('\\').any(|requested| {
+        let requested = requested.trim();
+        match requested.split_once('-') {
             Some((first, last)) => {
                 let (first, last) = (digits(first), digits(last));
                 let is_after = first.is_empty() || pad(&held, '0') >= pad(&first, '0');
                 is_after && (last.is_empty() || pad(&held, '0') <= pad(&last, '9'))
             }
             None => {
-                let wanted = digits(wanted);
-                !wanted.is_empty() && (held.starts_with(&wanted) || same_time(&wanted, &held))
+                let requested = digits(requested);
+                !requested.is_empty()
+                    && (held.starts_with(&requested) || same_time(&requested, &held))
             }
         }
     })
 }
 
 /// Compares times of different precision, so that `093000` equals `0930`.
-fn same_time(wanted: &str, held: &str) -> bool {
-    wanted.len() > held.len() && wanted == pad(held, '0').get(..wanted.len()).unwrap_or_default()
+fn same_time(requested: &str, held: &str) -> bool {
+    requested.len() > held.len()
+        && requested == pad(held, '0').get(..requested.len()).unwrap_or_default()
 }
 
 fn pad(digits: &str, with: char) -> String {
@@ -221,9 +225,9 @@ mod tests {
 
     use super::*;
 
-    fn holds(tag: Tag, wanted: &str, held: &str) -> bool {
+    fn holds(tag: Tag, requested: &str, held: &str) -> bool {
         let (mut keys, mut attributes) = (Attributes::default(), Attributes::default());
-        keys.set(tag, wanted);
+        keys.set(tag, requested);
         attributes.set(tag, held);
         let level = attribute_level(tag).unwrap();
         Query { level, keys, is_fuzzy: false }.matches(level, &attributes)
@@ -264,8 +268,8 @@ mod tests {
             (time, "185059", "185059.000000", true),
             (time, "090000", "0900", true),
         ];
-        for (tag, wanted, held, expected) in cases {
-            assert_eq!(holds(tag, wanted, held), expected, "{tag} {wanted} {held}");
+        for (tag, requested, held, expected) in cases {
+            assert_eq!(holds(tag, requested, held), expected, "{tag} {requested} {held}");
         }
     }
 

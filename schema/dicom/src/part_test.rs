@@ -112,18 +112,16 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(|folder| Path::new(&folder).join("dicom"));
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root).join("dicom")
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn every_corpus_file_is_read_or_rejected_as_expected() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let table = std::fs::read_to_string(folder.join("expected-headers.tsv")).unwrap();
     let mut found = Vec::new();
     files(&folder.join("files"), &mut found);

@@ -38,8 +38,8 @@ impl StepState {
     /// Parses the status that a modality reported. Returns `None` if it is not a valid status.
     #[must_use]
     pub fn from_attributes(attributes: &Attributes) -> Option<Self> {
-        let told = attributes.first(tags::PERFORMED_PROCEDURE_STEP_STATUS).trim();
-        Self::ALL.into_iter().find(|state| state.names().0 == told)
+        let reported = attributes.first(tags::PERFORMED_PROCEDURE_STEP_STATUS).trim();
+        Self::ALL.into_iter().find(|state| state.names().0 == reported)
     }
 
     /// Returns the status of a Procedure that was converted from a step.
@@ -69,7 +69,7 @@ pub fn apply_step_update(
     attributes: &Attributes,
     reading: &ConversionContext<'_>,
 ) {
-    let told = strip_empty_json(json!({
+    let reported = strip_empty_json(json!({
         "status": StepState::from_attributes(attributes).map(|state| state.names().1),
         "statusReason": reason(attributes),
         "code": code(attributes),
@@ -77,8 +77,8 @@ pub fn apply_step_update(
         "location": { "display": attributes.text(tags::PERFORMED_LOCATION).trim() },
         "note": [{ "text": attributes.text(tags::COMMENTS_ON_THE_PERFORMED_PROCEDURE_STEP) }],
     }));
-    let Value::Object(told) = told else { return };
-    for (name, value) in told {
+    let Value::Object(reported) = reported else { return };
+    for (name, value) in reported {
         add(&mut procedure[name], value);
     }
     let ends = [
@@ -98,17 +98,17 @@ pub fn apply_step_update(
 
 /// Merges a value into an existing one. Objects are extended, and arrays gain the items that they
 /// lack.
-fn add(known: &mut Value, told: Value) {
-    match (known, told) {
-        (Value::Object(known), Value::Object(told)) => known.extend(told),
-        (Value::Array(known), Value::Array(told)) => {
-            for one in told {
+fn add(known: &mut Value, reported: Value) {
+    match (known, reported) {
+        (Value::Object(known), Value::Object(reported)) => known.extend(reported),
+        (Value::Array(known), Value::Array(reported)) => {
+            for one in reported {
                 if !known.contains(&one) {
                     known.push(one);
                 }
             }
         }
-        (known, told) => *known = told,
+        (known, reported) => *known = reported,
     }
 }
 
@@ -198,7 +198,7 @@ mod tests {
         attributes
     }
 
-    fn tell(procedure: &mut Value, attributes: &Attributes) {
+    fn apply_report(procedure: &mut Value, attributes: &Attributes) {
         let received_at = Timestamp::from_unix_micros(0);
         let reading = ConversionContext { source: "ct", received_at, east_seconds: &|_| 3_600 };
         apply_step_update(procedure, attributes, &reading);
@@ -216,7 +216,7 @@ mod tests {
         let ordered = AttributeValue::Items(vec![ordered]);
         begun.put(tags::SCHEDULED_STEP_ATTRIBUTES_SEQUENCE, ordered);
         let mut procedure = new_step_procedure("1.2.3", "Patient/ada");
-        tell(&mut procedure, &begun);
+        apply_report(&mut procedure, &begun);
         assert_eq!(StepState::of(&procedure), Some(StepState::InProgress));
         assert_eq!(procedure["code"]["text"], "CT Chest");
         assert_eq!(procedure["performedPeriod"]["start"], "2026-11-23T08:15:00+01:00");
@@ -235,18 +235,18 @@ mod tests {
         ]);
         let tag = tags::PERFORMED_PROCEDURE_STEP_DISCONTINUATION_REASON_CODE_SEQUENCE;
         ended.put(tag, AttributeValue::Items(vec![reason]));
-        tell(&mut procedure, &ended);
+        apply_report(&mut procedure, &ended);
         assert_eq!(procedure["status"], "stopped");
         assert_eq!(procedure["statusReason"]["coding"][0]["code"], "110501");
-        assert_eq!(procedure["code"]["text"], "CT Chest", "what is not told stays");
+        assert_eq!(procedure["code"]["text"], "CT Chest", "omitted attributes are unchanged");
         let performers = procedure["performer"].as_array().unwrap();
         let names: Vec<_> = performers.iter().map(|one| &one["actor"]["display"]).collect();
         assert_eq!(names, ["CT1", "Otto Wren"]);
         assert_eq!(procedure["performedPeriod"]["start"], "2026-11-23T08:15:00+01:00");
         assert_eq!(procedure["performedPeriod"]["end"], "2026-11-23T08:30:00+01:00");
         for wrong in ["", "DONE", "in progress"] {
-            let told = attributes(&[(tags::PERFORMED_PROCEDURE_STEP_STATUS, wrong)]);
-            assert_eq!(StepState::from_attributes(&told), None, "{wrong}");
+            let reported = attributes(&[(tags::PERFORMED_PROCEDURE_STEP_STATUS, wrong)]);
+            assert_eq!(StepState::from_attributes(&reported), None, "{wrong}");
         }
     }
 

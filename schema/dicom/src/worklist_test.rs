@@ -41,34 +41,34 @@ fn an_order_becomes_a_step() {
     let system = "http://loinc.org";
     let coding = json!({ "system": system, "code": "24627-2", "display": "CT Chest" });
     let order = order(&json!({ "coding": [coding] }));
-    let made = step(&order, None).unwrap();
-    let item = &made.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
+    let built = step(&order, None).unwrap();
+    let item = &built.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
     assert_eq!(item.text(tags::MODALITY), "CT");
     assert_eq!(item.text(tags::SCHEDULED_PROCEDURE_STEP_START_DATE), "20261124");
     assert_eq!(item.text(tags::SCHEDULED_PROCEDURE_STEP_START_TIME), "003000");
-    assert_eq!(made.text(tags::PATIENT_NAME), "Canary^Ada^Maria^Dr");
-    assert_eq!(made.text(tags::PATIENT_ID), "4711");
-    assert_eq!(made.text(tags::PATIENT_BIRTH_DATE), "19610504");
-    assert_eq!(made.text(tags::ACCESSION_NUMBER), "A77");
-    assert_eq!(made.text(tags::REQUESTING_PHYSICIAN), "Robin^Eva");
-    assert_eq!(made.text(tags::REQUESTED_PROCEDURE_PRIORITY), "STAT");
-    let code = &made.items(tags::REQUESTED_PROCEDURE_CODE_SEQUENCE)[0];
+    assert_eq!(built.text(tags::PATIENT_NAME), "Canary^Ada^Maria^Dr");
+    assert_eq!(built.text(tags::PATIENT_ID), "4711");
+    assert_eq!(built.text(tags::PATIENT_BIRTH_DATE), "19610504");
+    assert_eq!(built.text(tags::ACCESSION_NUMBER), "A77");
+    assert_eq!(built.text(tags::REQUESTING_PHYSICIAN), "Robin^Eva");
+    assert_eq!(built.text(tags::REQUESTED_PROCEDURE_PRIORITY), "STAT");
+    let code = &built.items(tags::REQUESTED_PROCEDURE_CODE_SEQUENCE)[0];
     assert_eq!(code.text(tags::CODING_SCHEME_DESIGNATOR), "LN");
-    let uid = made.text(tags::STUDY_INSTANCE_UID).to_owned();
+    let uid = built.text(tags::STUDY_INSTANCE_UID).to_owned();
     assert!(uid.starts_with("2.25.") && uid.len() <= 64);
     let planned = json!({ "start": "2026-11-25T08:00:00+01:00" });
-    let made = step(&order, Some(&planned)).unwrap();
-    let item = &made.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
+    let built = step(&order, Some(&planned)).unwrap();
+    let item = &built.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
     assert_eq!(item.text(tags::SCHEDULED_PROCEDURE_STEP_START_DATE), "20261125");
     assert_eq!(item.text(tags::SCHEDULED_PROCEDURE_STEP_START_TIME), "080000");
-    assert_eq!(made.text(tags::STUDY_INSTANCE_UID), uid);
+    assert_eq!(built.text(tags::STUDY_INSTANCE_UID), uid);
 }
 
 #[test]
 fn only_imaging_orders_are_listed() {
     let modality_of = |order: &Value| {
-        let made = step(order, None)?;
-        let item = made.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE).first()?;
+        let built = step(order, None)?;
+        let item = built.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE).first()?;
         Some(item.text(tags::MODALITY).to_owned())
     };
     let named = |text: &str| modality_of(&order(&json!({ "text": text })));
@@ -87,19 +87,19 @@ fn only_imaging_orders_are_listed() {
 #[test]
 fn a_performed_step_is_matched_to_its_worklist_order() {
     let order = order(&json!({ "text": "CT Chest" }));
-    let made = step(&order, None).unwrap();
-    assert!(is_step_of(&order, &made));
+    let built = step(&order, None).unwrap();
+    assert!(is_step_of(&order, &built));
     let named = |tag, text: &str| {
         let mut item = Attributes::default();
         item.set(tag, text);
         is_step_of(&order, &item)
     };
     assert!(named(tags::ACCESSION_NUMBER, "A77 "));
-    assert!(named(tags::STUDY_INSTANCE_UID, made.text(tags::STUDY_INSTANCE_UID)));
+    assert!(named(tags::STUDY_INSTANCE_UID, built.text(tags::STUDY_INSTANCE_UID)));
     assert!(!named(tags::ACCESSION_NUMBER, "") && !named(tags::STUDY_INSTANCE_UID, "1.2.3"));
     let mut begun = order.clone();
     begun["extension"] = json!([{ "url": STEP_IN_PROGRESS_URL }]);
-    let made = step(&begun, None).unwrap();
-    let item = &made.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
+    let built = step(&begun, None).unwrap();
+    let item = &built.items(tags::SCHEDULED_PROCEDURE_STEP_SEQUENCE)[0];
     assert_eq!(item.text(tags::SCHEDULED_PROCEDURE_STEP_STATUS), "STARTED");
 }

@@ -63,6 +63,6 @@ mod tests {
         assert!((60..140).contains(&lowered), "{lowered} of 300");
         assert!(drawn.iter().all(|limit| *limit == 1_000 || (2..=16).contains(limit)));
         assert!((0..300).all(|seed| lower(seed, "one", 1, 5) == 1), "never above the limit");
-        assert_eq!(squeezed("page", 1_000, 2), 1_000, "nothing is drawn without a seed");
+        assert_eq!(squeezed("page", 1_000, 2), 1_000, "limits are not randomised without a seed");
     }
 }

@@ -175,8 +175,8 @@ impl DiskFile for RealFile {
         let zeros = vec![0_u8; ALLOCATE_CHUNK_BYTES];
         let mut position = self.length()?;
         while position < length {
-            let wanted = usize::try_from(length - position).unwrap_or(usize::MAX);
-            let count = wanted.min(zeros.len());
+            let requested = usize::try_from(length - position).unwrap_or(usize::MAX);
+            let count = requested.min(zeros.len());
             let result = self.file.write_all_at(&zeros[..count], position);
             result.map_err(|error| self.error(DiskOperation::Allocate, &error))?;
             position += count as u64;

@@ -79,7 +79,7 @@ mod tests {
         let there = Offload::Pool.run(|| thread::current().id()).await.unwrap();
         assert_ne!(there, here);
         assert_eq!(Offload::InPlace.run(|| thread::current().id()).await, Ok(here));
-        let failed = Offload::Pool.run(|| panic!("as a test wants it")).await;
+        let failed = Offload::Pool.run(|| panic!("deliberate panic in a test")).await;
         assert_eq!(failed, Err::<(), _>(ThreadPanicked));
     }
 }

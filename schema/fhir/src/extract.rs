@@ -132,7 +132,7 @@ pub fn outline(resource: &Resource) -> FhirFacts {
         (Some(id), "Patient") => Some(Reference::Local { resource_type, id: id.clone() }),
         _ => paths::patient(table, value),
     };
-    let reference = |list: &[&str], wanted: &str| paths::reference(list, value, wanted);
+    let reference = |list: &[&str], requested: &str| paths::reference(list, value, requested);
     FhirFacts {
         resource_type,
         patient_reference,

@@ -22,7 +22,7 @@ pub fn fuzz_entry(bytes: &[u8]) -> bool {
         return false;
     };
     let problems = resource.validate();
-    let _shown = outcome::error_outcome(&problems).to_string();
+    let _rendered = outcome::error_outcome(&problems).to_string();
     resource.set_id("fuzz");
     resource.set_version(1, Timestamp::from_unix_seconds(0));
     let again = Resource::parse(&resource.to_json(), &FhirLimits::default());

@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn debug_hides_ids_phi_1() {
-        let shown = format!("{:?}", Reference::from_text("Patient/CANARY"));
-        assert!(!shown.contains("CANARY"));
+        let debug_text = format!("{:?}", Reference::from_text("Patient/CANARY"));
+        assert!(!debug_text.contains("CANARY"));
     }
 }

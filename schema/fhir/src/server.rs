@@ -34,8 +34,8 @@ fn canonical(base: &str) -> String {
     let (scheme, rest) = base.split_once("://").unwrap_or(("", base));
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let authority = authority.to_ascii_lowercase();
-    let usual = if scheme.eq_ignore_ascii_case("https") { ":443" } else { ":80" };
-    let authority = authority.strip_suffix(usual).unwrap_or(&authority);
+    let default_port = if scheme.eq_ignore_ascii_case("https") { ":443" } else { ":80" };
+    let authority = authority.strip_suffix(default_port).unwrap_or(&authority);
     let (host, port) = match authority.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => (host, port),
         Some(_) | None => (authority, ""),
@@ -148,7 +148,11 @@ mod tests {
             |text: &str| Reference::from_text(text).into_local_reference().id().unwrap().to_owned();
         let one = name("http://a/fhir/Patient/17");
         assert!(is_id(&one), "{one}");
-        assert_eq!(one, name("https://a/fhir/Patient/17/_history/3"), "a version is no other one");
+        assert_eq!(
+            one,
+            name("https://a/fhir/Patient/17/_history/3"),
+            "the version does not affect the id"
+        );
         for other in ["http://b/fhir/Patient/17", "http://a/fhir/Patient/18", "Patient/17"] {
             assert_ne!(one, name(other), "{other}");
         }

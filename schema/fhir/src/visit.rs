@@ -154,8 +154,8 @@ fn close_open_connections(encounter: &mut Value) {
     let Some(end) = end.map(|stated| stated.at) else { return };
     let is_open = |one: &&Value| {
         let Connection { from, until } = connection(one);
-        let is_somebody = is_patient(one) || participant_reference(one).is_some();
-        is_somebody && until.is_none() && from.is_some_and(|from| from < end)
+        let is_identified = is_patient(one) || participant_reference(one).is_some();
+        is_identified && until.is_none() && from.is_some_and(|from| from < end)
     };
     let there = participants(encounter).iter().filter(is_open);
     let there: BTreeSet<Option<String>> =

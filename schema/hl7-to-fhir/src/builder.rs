@@ -118,8 +118,8 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
             });
             let mut group = Group { map, range, index, within, around, opens, names: Vec::new() };
             let scope = self.scope(&group);
-            let is_made = |conditions: &Vec<_>| scope.satisfies(conditions);
-            if !map.when.is_empty() && !map.when.iter().any(is_made) {
+            let is_generated = |conditions: &Vec<_>| scope.satisfies(conditions);
+            if !map.when.is_empty() && !map.when.iter().any(is_generated) {
                 continue;
             }
             let opening = map.begins.iter().filter_map(|name| group.index.get(name)?.first());
@@ -188,12 +188,12 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
     }
 
     fn first_text(&self, rules: &[Rule], scope: &Scope<'_, 'm>) -> Option<String> {
-        let said = rules.iter().flat_map(|rule| self.values(rule, scope)).next()?;
-        match said {
+        let first_value = rules.iter().flat_map(|rule| self.values(rule, scope)).next()?;
+        match first_value {
             Value::String(text) => Some(text),
             Value::Null | Value::Bool(_) | Value::Number(_) => None,
             Value::Array(_) | Value::Object(_) => {
-                said.get("reference").and_then(Value::as_str).map(str::to_owned)
+                first_value.get("reference").and_then(Value::as_str).map(str::to_owned)
             }
         }
     }
@@ -337,7 +337,7 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
 
     /// Evaluates a node's rules, then overlays its child elements on the result.
     fn node(&self, node: &Node, scope: &Scope<'_, 'm>) -> Option<(Value, Weight)> {
-        let said = node.rules.iter().find_map(|rule| {
+        let first_value = node.rules.iter().find_map(|rule| {
             let mut values = self.values(rule, scope).into_iter();
             let mut value = values.next()?;
             if let Value::String(text) = &mut value
@@ -352,9 +352,9 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
             Some((value, weight_of(rule)))
         });
         if node.elements.is_empty() {
-            return said;
+            return first_value;
         }
-        let (mut members, mut weight) = match said {
+        let (mut members, mut weight) = match first_value {
             Some((Value::Object(members), weight)) => (members, weight),
             Some(_) | None => (Map::new(), Weight::Default),
         };
@@ -382,7 +382,7 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
             Source::Stay => vec![context_reference("Encounter")],
             Source::Unknown => vec![unknown(&rule.kind)],
             Source::Nothing => vec![Value::Null],
-            Source::Made(map) => self.related_references(map, scope),
+            Source::Generated(map) => self.related_references(map, scope),
             Source::Path(path) => self.convert_all(scope.find(path), rule, scope),
             Source::Joined(paths) => {
                 let texts = paths.iter().filter_map(|path| scope.find(path).into_iter().next());

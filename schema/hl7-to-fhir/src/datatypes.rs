@@ -63,8 +63,8 @@ pub fn compact(value: Value) -> Option<Value> {
             (!items.is_empty()).then_some(Value::Array(items))
         }
         Value::Object(fields) => {
-            let said = |(name, value)| compact(value).map(|value| (name, value));
-            let fields: Map<String, Value> = fields.into_iter().filter_map(said).collect();
+            let non_empty = |(name, value)| compact(value).map(|value| (name, value));
+            let fields: Map<String, Value> = fields.into_iter().filter_map(non_empty).collect();
             (!fields.is_empty()).then_some(Value::Object(fields))
         }
         Value::Bool(_) | Value::Number(_) => Some(value),
@@ -166,7 +166,7 @@ pub fn human_name(name: &FieldPart<'_>, first: usize, use_at: usize) -> Option<V
     let part = |offset: usize| name.component(first + offset).value();
     let family = name.component(first).subcomponent(1).value();
     let given = [part(1), part(2)];
-    let is_said = !family.is_empty() || given.iter().any(|given| !given.is_empty());
+    let has_name = !family.is_empty() || given.iter().any(|given| !given.is_empty());
     let used_as = lookup_table_code(&name.component(use_at).value(), NAME_USES);
     let named = json!({
         "use": used_as,
@@ -175,7 +175,7 @@ pub fn human_name(name: &FieldPart<'_>, first: usize, use_at: usize) -> Option<V
         "prefix": [part(4)],
         "suffix": [part(3), part(5)],
     });
-    if is_said { compact(named) } else { None }
+    if has_name { compact(named) } else { None }
 }
 
 /// Converts XAD to an `Address`.

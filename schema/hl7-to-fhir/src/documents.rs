@@ -31,9 +31,9 @@ pub(crate) fn documents<'m>(
         let title = title_of(obx);
         match kind.as_str() {
             "ED" | "RP" => {
-                found.extend(text.take().and_then(written));
-                let said = obx.field(5).repetitions().filter(has_field_value);
-                for one in said {
+                found.extend(text.take().and_then(text_attachment));
+                let values = obx.field(5).repetitions().filter(has_field_value);
+                for one in values {
                     let part = |number: usize| one.component(number).value();
                     let attachment = match kind.as_str() {
                         "RP" => Ok(pointer([part(1), part(3), part(4)], &title)),
@@ -57,14 +57,14 @@ pub(crate) fn documents<'m>(
                         before.push_str(&lines);
                     }
                     _ => {
-                        found.extend(text.take().and_then(written));
+                        found.extend(text.take().and_then(text_attachment));
                         text = Some((title, lines));
                     }
                 }
             }
         }
     }
-    found.extend(text.and_then(written));
+    found.extend(text.and_then(text_attachment));
     found
 }
 
@@ -83,7 +83,7 @@ fn title_of(obx: &Segment<'_>) -> String {
     if text.is_empty() { named.component(1).value() } else { text }
 }
 
-fn written((title, text): (String, String)) -> Option<Value> {
+fn text_attachment((title, text): (String, String)) -> Option<Value> {
     let text = text.trim_matches('\n');
     (!text.trim().is_empty())
         .then(|| attachment("text/plain; charset=utf-8", text.as_bytes(), &title))
@@ -177,7 +177,7 @@ mod tests {
     fn files_are_read_in_any_encoding() {
         let file = |encoding: &str, text: &str| {
             let named = ["AP", "", encoding].map(str::to_owned);
-            embedded(named, text, "t").map(|made| made["attachment"]["contentType"].clone())
+            embedded(named, text, "t").map(|built| built["attachment"]["contentType"].clone())
         };
         let pdf = STANDARD.encode(b"%PDF-1.7 x");
         assert_eq!(file("Base64", &pdf), Ok(json!("application/pdf")));

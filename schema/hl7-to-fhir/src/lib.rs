@@ -9,8 +9,8 @@
 //! | `convert`, `timing`, `documents`, [`datatypes`] | data types |
 //! | `site_context` | context that the caller supplies in addition to the message |
 //!
-//! The maps follow those of HL7's v2-to-FHIR project; see `../maps/README.md`. No message causes a
-//! panic. Warnings give positions and never include message content (PHI-1).
+//! The maps follow those of HL7's v2-to-FHIR project; see `deploy/docs/guides/hl7-mappings.md`.
+//! No message causes a panic. Warnings give positions and never include message content (PHI-1).
 
 mod builder;
 mod convert;

@@ -149,8 +149,10 @@ impl Maps {
             }
             let mut check = |rule: &Rule| {
                 let codes = rule.codes.as_ref().filter(|codes| !self.codes.contains_key(*codes));
-                let made = if let Source::Made(map) = &rule.source { Some(map) } else { None };
-                let linked = if let Kind::Link { map, .. } = &rule.kind { Some(map) } else { made };
+                let generated =
+                    if let Source::Generated(map) = &rule.source { Some(map) } else { None };
+                let linked =
+                    if let Kind::Link { map, .. } = &rule.kind { Some(map) } else { generated };
                 let linked = linked.filter(|name| !is_there(name));
                 let reason = codes
                     .map(|codes| format!("there is no table of codes `{codes}`"))

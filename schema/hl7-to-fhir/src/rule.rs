@@ -39,7 +39,7 @@ pub(crate) enum Source {
     /// Marks the element as no longer applicable.
     Nothing,
     /// References to the related resources of another map.
-    Made(String),
+    Generated(String),
 }
 
 /// A path to part of a message: `OBX[3=64994-7]-5.1`, `OBR>NTE-3`.
@@ -184,7 +184,7 @@ impl Source {
             _ => {}
         }
         match call(text) {
-            ("made", Some(map)) => Ok(Self::Made(map.to_owned())),
+            ("made", Some(map)) => Ok(Self::Generated(map.to_owned())),
             _ if text.contains('+') => {
                 text.split('+').map(Path::parse).collect::<Result<_, _>>().map(Self::Joined)
             }

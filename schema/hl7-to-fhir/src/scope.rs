@@ -206,8 +206,8 @@ impl<'m> Scope<'_, 'm> {
 impl SegmentFilter {
     fn matches_segment(&self, segment: &Segment<'_>) -> bool {
         let takes = |part: FieldPart<'_>| {
-            let said = part.component(self.component).value();
-            self.values.iter().any(|value| said.eq_ignore_ascii_case(value))
+            let actual = part.component(self.component).value();
+            self.values.iter().any(|value| actual.eq_ignore_ascii_case(value))
         };
         segment.field(self.field).repetitions().any(takes)
     }

@@ -305,8 +305,9 @@ impl AckWriter {
         let condition = format!("{number}{separator}{text}{separator}HL70357");
         let MessagePosition { segment, sequence, field, .. } = problem.position;
         let name = segment.map(|name| name.to_string()).unwrap_or_default();
-        let shown = |number: usize| if number == 0 { String::new() } else { number.to_string() };
-        vec![self.components(&[&name, &shown(sequence), &shown(field), &condition])]
+        let format_index =
+            |number: usize| if number == 0 { String::new() } else { number.to_string() };
+        vec![self.components(&[&name, &format_index(sequence), &format_index(field), &condition])]
     }
 
     fn location(&self, position: &MessagePosition) -> String {

@@ -83,10 +83,10 @@ impl Mapping {
     fn check_references(&self) -> Result<(), MappingError> {
         for (index, template) in self.templates.iter().enumerate() {
             let earlier = self.templates.get(..index).unwrap_or_default();
-            for wanted in &template.refers_to {
-                if !earlier.iter().any(|one| one.resource_type == *wanted) {
+            for requested in &template.refers_to {
+                if !earlier.iter().any(|one| one.resource_type == *requested) {
                     let reason =
-                        format!("resource {}: no {wanted} is defined before it", index + 1);
+                        format!("resource {}: no {requested} is defined before it", index + 1);
                     return Err(MappingError(reason));
                 }
             }

@@ -64,7 +64,7 @@ pub fn read_parts(
             drafts.map_err(|CellError { column, reason }| format!("{reason} in column {column}"))
         });
         match converted.and_then(|drafts| builder.check_repeats(drafts, number)) {
-            Ok(drafts) => builder.add(drafts, (&place, text)),
+            Ok(drafts) => builder.add(drafts, &place, text),
             Err(reason) => builder.skip(number, reason, text),
         }
         builder.finished.check()?;
@@ -150,7 +150,7 @@ impl<'a> PartBuilder<'a> {
     }
 
     /// Appends the text of a row to the open part, starting a new part if there is none.
-    fn append(&mut self, (place, text): (&str, &str)) -> &mut Part {
+    fn append(&mut self, place: &str, text: &str) -> &mut Part {
         self.rows += 1;
         let part = self.open.get_or_insert_with(|| {
             let bytes = Phi::new(self.head.as_bytes().to_vec());
@@ -164,7 +164,7 @@ impl<'a> PartBuilder<'a> {
 
     /// Adds a row. It is appended to the open part if it has the same patient and changes none of
     /// that part's resources.
-    fn add(&mut self, drafts: Vec<Draft>, row: (&str, &str)) {
+    fn add(&mut self, drafts: Vec<Draft>, place: &str, text: &str) {
         let person = drafts.iter().find(|draft| draft.resource_type() == "Patient");
         let person = person.map(|draft| draft.name.clone());
         let mut earlier = self.open.iter().flat_map(|part| &part.drafts);
@@ -176,7 +176,7 @@ impl<'a> PartBuilder<'a> {
             self.close();
         }
         self.person = person;
-        let part = self.append(row);
+        let part = self.append(place, text);
         for draft in drafts {
             if !part.drafts.iter().any(|other| is_same_resource(other, &draft)) {
                 part.drafts.push(draft);
@@ -192,7 +192,7 @@ impl<'a> PartBuilder<'a> {
             SkippedItem::new(ErrorCode::FileValue, format!("row {number}"), reason)
         };
         let is_unclosed = reason == RowFault::UnclosedQuote.to_string();
-        let part = self.append((&format!("row {number}"), text));
+        let part = self.append(&format!("row {number}"), text);
         part.left.push(left(number, reason));
         let attached = delimited::lines(text).zip(number..).skip(1);
         for (_, line) in attached.filter(|(text, _)| is_unclosed && !text.trim().is_empty()) {

@@ -181,10 +181,10 @@ impl Node {
                 }
                 // Omit the object if its value or code is empty, because a unit or system alone is
                 // meaningless.
-                let said = ["value", "code"].iter().find(|name| {
+                let present = ["value", "code"].iter().find(|name| {
                     members.iter().any(|(of, node)| of == *name && matches!(node, Self::Text(_)))
                 });
-                if said.is_some_and(|name| filled.get(*name).is_some_and(is_empty)) {
+                if present.is_some_and(|name| filled.get(*name).is_some_and(is_empty)) {
                     return Ok(Value::Null);
                 }
                 Value::Object(filled)

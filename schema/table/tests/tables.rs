@@ -1,6 +1,6 @@
 //! Tests of table conversion with realistic files and mappings.
 
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use schema_conversion::{ConversionContext, Part, Refusal};
 use schema_fhir_r4::validate::{Severity, Validation, validate};

@@ -238,8 +238,8 @@ mod tests {
         let (a, b) = (ShardId(7), ShardId(2));
         let both = Some(vec![(a, range(0, 9)), (b, range(10, u64::MAX))]);
         assert_eq!(HashRange::parts([(10, b), (0, a)]), both);
-        assert_eq!(HashRange::parts([(10, b), (1, a)]), None, "hash 0 is in none");
-        assert_eq!(HashRange::parts([(0, b), (0, a)]), None, "hash 0 is in two");
+        assert_eq!(HashRange::parts([(10, b), (1, a)]), None, "no shard covers hash 0");
+        assert_eq!(HashRange::parts([(0, b), (0, a)]), None, "two shards cover hash 0");
         assert_eq!(HashRange::parts([]), None);
     }
 

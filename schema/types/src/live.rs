@@ -213,7 +213,8 @@ const BANDS: ColumnType = ColumnType::Word(&["normal", "low", "low-medium", "med
 pub const BAND_BITS: u8 = 3;
 
 const fn column(
-    (number, name): (u16, &'static str),
+    number: u16,
+    name: &'static str,
     holds: ColumnType,
     place: ColumnSlot,
     about: &'static str,
@@ -230,36 +231,37 @@ const fn with_aliases(aliases: &'static [&'static str], column: Column) -> Colum
 }
 
 const fn key(number: u16, about: &'static str) -> Column {
-    with_aliases(&["id"], column((number, "key"), ColumnType::Text, ColumnSlot::Key, about))
+    with_aliases(&["id"], column(number, "key", ColumnType::Text, ColumnSlot::Key, about))
 }
 
-const fn text(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    column(id, ColumnType::Text, ColumnSlot::Text(slot), about)
+const fn text(number: u16, name: &'static str, slot: u8, about: &'static str) -> Column {
+    column(number, name, ColumnType::Text, ColumnSlot::Text(slot), about)
 }
 
-const fn count(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    unit("1", column(id, ColumnType::Number, ColumnSlot::Count(slot), about))
+const fn count(number: u16, name: &'static str, slot: u8, about: &'static str) -> Column {
+    unit("1", column(number, name, ColumnType::Number, ColumnSlot::Count(slot), about))
 }
 
-const fn decimal(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    column(id, ColumnType::Number, ColumnSlot::Decimal(slot), about)
+const fn decimal(number: u16, name: &'static str, slot: u8, about: &'static str) -> Column {
+    column(number, name, ColumnType::Number, ColumnSlot::Decimal(slot), about)
 }
 
-const fn time(id: (u16, &'static str), slot: u8, about: &'static str) -> Column {
-    column(id, ColumnType::Time, ColumnSlot::Time(slot), about)
+const fn time(number: u16, name: &'static str, slot: u8, about: &'static str) -> Column {
+    column(number, name, ColumnType::Time, ColumnSlot::Time(slot), about)
 }
 
-const fn bool_column(id: (u16, &'static str), at: (u8, u8), about: &'static str) -> Column {
-    column(id, ColumnType::Truth, ColumnSlot::Truth { slot: at.0, bit: at.1 }, about)
+const fn bool_column(number: u16, name: &'static str, at: (u8, u8), about: &'static str) -> Column {
+    column(number, name, ColumnType::Truth, ColumnSlot::Truth { slot: at.0, bit: at.1 }, about)
 }
 
 const fn enum_column(
-    id: (u16, &'static str),
+    number: u16,
+    name: &'static str,
     words: ColumnType,
     (slot, shift, bits): (u8, u8, u8),
     about: &'static str,
 ) -> Column {
-    column(id, words, ColumnSlot::Word { slot, shift, bits }, about)
+    column(number, name, words, ColumnSlot::Word { slot, shift, bits }, about)
 }
 
 /// Returns the slot of a measure's latest value.
@@ -291,12 +293,12 @@ macro_rules! patient_columns {
             $($own,)*
             $(
                 unit(Measure::$measure.unit(), with_aliases(&[$($alias),*], decimal(
-                    (100 + Measure::$measure.number(), $value),
+                    100 + Measure::$measure.number(), $value,
                     value_slot(Measure::$measure),
                     concat!("newest ", $value),
                 ))),
                 time(
-                    (200 + Measure::$measure.number(), concat!($value, "_at")),
+                    200 + Measure::$measure.number(), concat!($value, "_at"),
                     time_slot(Measure::$measure),
                     concat!("time of the newest ", $value),
                 ),
@@ -305,7 +307,7 @@ macro_rules! patient_columns {
                 unit("{score}", with_aliases(
                     &[concat!($score, "_minimum"), concat!($score, "_min")],
                     decimal(
-                        (300 + 10 * ScoreModel::$model.number(), $score),
+                        300 + 10 * ScoreModel::$model.number(), $score,
                         patient_slot::MINIMA + ScoreModel::$model as u8,
                         concat!("lowest ", $score, " possible given the missing inputs"),
                     ),
@@ -313,19 +315,19 @@ macro_rules! patient_columns {
                 unit("{score}", with_aliases(
                     &[concat!($score, "_max")],
                     decimal(
-                        (301 + 10 * ScoreModel::$model.number(), concat!($score, "_maximum")),
+                        301 + 10 * ScoreModel::$model.number(), concat!($score, "_maximum"),
                         patient_slot::MAXIMA + ScoreModel::$model as u8,
                         concat!("highest ", $score, " possible given the missing inputs"),
                     ),
                 )),
                 enum_column(
-                    (302 + 10 * ScoreModel::$model.number(), concat!($score, "_band")),
+                    302 + 10 * ScoreModel::$model.number(), concat!($score, "_band"),
                     BANDS,
                     band_bit_field(ScoreModel::$model),
                     concat!("band of the lowest ", $score),
                 ),
                 time(
-                    (303 + 10 * ScoreModel::$model.number(), concat!($score, "_as_of")),
+                    303 + 10 * ScoreModel::$model.number(), concat!($score, "_as_of"),
                     patient_slot::AS_OF + ScoreModel::$model as u8,
                     concat!("instant for which ", $score, " holds"),
                 ),
@@ -337,43 +339,43 @@ macro_rules! patient_columns {
 patient_columns! {
     own: [
         key(1, "key of the patient"),
-        enum_column((2, "registration"), REGISTRATIONS,
+        enum_column(2, "registration", REGISTRATIONS,
             (patient_slot::FLAGS, patient_slot::flag::REGISTRATION, 2), "registration status of \
                 the patient"),
-        text((3, "facility"), patient_slot::FACILITY, "facility of the open encounter"),
-        with_aliases(&["ward"], text((4, "unit"), patient_slot::UNIT, "ward of the open \
+        text(3, "facility", patient_slot::FACILITY, "facility of the open encounter"),
+        with_aliases(&["ward"], text(4, "unit", patient_slot::UNIT, "ward of the open \
             encounter")),
-        text((5, "room"), patient_slot::ROOM, "room of the open encounter"),
-        text((6, "bed"), patient_slot::BED, "bed of the open encounter"),
-        with_aliases(&["class"], enum_column((7, "encounter_class"), CLASSES,
+        text(5, "room", patient_slot::ROOM, "room of the open encounter"),
+        text(6, "bed", patient_slot::BED, "bed of the open encounter"),
+        with_aliases(&["class"], enum_column(7, "encounter_class", CLASSES,
             (patient_slot::FLAGS, patient_slot::flag::CLASS, 3), "class of the open encounter")),
-        bool_column((8, "in_hospital"), (patient_slot::FLAGS, patient_slot::flag::IN_HOSPITAL),
+        bool_column(8, "in_hospital", (patient_slot::FLAGS, patient_slot::flag::IN_HOSPITAL),
             "whether there is an open encounter that is neither outpatient nor virtual"),
-        time((9, "admitted_at"), patient_slot::ADMITTED_AT, "start of the open encounter"),
-        unit("a", column((10, "age"), ColumnType::Number, ColumnSlot::Age(patient_slot::BIRTH),
+        time(9, "admitted_at", patient_slot::ADMITTED_AT, "start of the open encounter"),
+        unit("a", column(10, "age", ColumnType::Number, ColumnSlot::Age(patient_slot::BIRTH),
             "completed years at the time of the query (UTC)")),
-        enum_column((11, "sex"), SEXES,
+        enum_column(11, "sex", SEXES,
             (patient_slot::FLAGS, patient_slot::flag::SEX, 3), "administrative sex"),
-        count((12, "open_alerts"), patient_slot::OPEN_ALERTS, "open alerts"),
-        with_aliases(&["severity"], enum_column((13, "highest_severity"), SEVERITIES,
+        count(12, "open_alerts", patient_slot::OPEN_ALERTS, "open alerts"),
+        with_aliases(&["severity"], enum_column(13, "highest_severity", SEVERITIES,
             (patient_slot::FLAGS, patient_slot::flag::SEVERITY, 2),
             "severity of the most urgent open alert")),
-        time((14, "oldest_alert_at"), patient_slot::OLDEST_ALERT_AT,
+        time(14, "oldest_alert_at", patient_slot::OLDEST_ALERT_AT,
             "when the oldest open alert was raised"),
         with_aliases(&["observations"],
-            count((15, "observations_total"), patient_slot::OBSERVATIONS,
+            count(15, "observations_total", patient_slot::OBSERVATIONS,
             "observations ever recorded")),
-        time((16, "last_observed_at"), patient_slot::OBSERVED_AT,
+        time(16, "last_observed_at", patient_slot::OBSERVED_AT,
             "time of the latest value of any measure"),
-        bool_column((17, "deceased"), (patient_slot::FLAGS, patient_slot::flag::DECEASED),
+        bool_column(17, "deceased", (patient_slot::FLAGS, patient_slot::flag::DECEASED),
             "whether the person died"),
-        time((18, "deceased_at"), patient_slot::DECEASED_AT, "when the person died"),
-        bool_column((19, "merged"), (patient_slot::FLAGS, patient_slot::flag::MERGED),
+        time(18, "deceased_at", patient_slot::DECEASED_AT, "when the person died"),
+        bool_column(19, "merged", (patient_slot::FLAGS, patient_slot::flag::MERGED),
             "whether the record was merged into another"),
-        text((20, "news2_hours"), patient_slot::NEWS2_HOURS,
+        text(20, "news2_hours", patient_slot::NEWS2_HOURS,
             "last news2 of each of the 24 hours up to news2_as_of; empty where there is no score"),
-        count((21, "unanswered_alerts"), patient_slot::UNANSWERED, "unacknowledged open alerts"),
-        time((22, "unanswered_since"), patient_slot::UNANSWERED_SINCE,
+        count(21, "unanswered_alerts", patient_slot::UNANSWERED, "unacknowledged open alerts"),
+        time(22, "unanswered_since", patient_slot::UNANSWERED_SINCE,
             "when the oldest unacknowledged alert was raised"),
     ],
     measures: [
@@ -421,51 +423,54 @@ patient_columns! {
 /// The columns of devices.
 pub const DEVICE: &[Column] = &[
     key(401, "key of the device"),
-    text((402, "patient"), device_slot::PATIENT, "key of the associated patient"),
+    text(402, "patient", device_slot::PATIENT, "key of the associated patient"),
     time(
-        (403, "associated_at"),
+        403,
+        "associated_at",
         device_slot::ASSOCIATED_AT,
         "when the device was associated with the patient",
     ),
     bool_column(
-        (404, "silent"),
+        404,
+        "silent",
         (device_slot::FLAGS, 0),
         "whether the device has stopped sending data",
     ),
-    time((405, "silent_since"), device_slot::SILENT_SINCE, "when the device became inactive"),
-    unit("%", count((406, "battery"), device_slot::BATTERY, "battery charge")),
-    time((407, "last_heard_at"), device_slot::HEARD_AT, "when a batch last arrived"),
-    count((408, "samples_total"), device_slot::SAMPLES, "samples received"),
-    count((409, "missed_total"), device_slot::MISSED, "sequence numbers initially missed"),
-    count((410, "out_of_order_total"), device_slot::OUT_OF_ORDER, "late or duplicate batches"),
+    time(405, "silent_since", device_slot::SILENT_SINCE, "when the device became inactive"),
+    unit("%", count(406, "battery", device_slot::BATTERY, "battery charge")),
+    time(407, "last_heard_at", device_slot::HEARD_AT, "when a batch last arrived"),
+    count(408, "samples_total", device_slot::SAMPLES, "samples received"),
+    count(409, "missed_total", device_slot::MISSED, "sequence numbers initially missed"),
+    count(410, "out_of_order_total", device_slot::OUT_OF_ORDER, "late or duplicate batches"),
     unit(
         "s",
         decimal(
-            (411, "clock_offset"),
+            411,
+            "clock_offset",
             device_slot::CLOCK_OFFSET,
             "estimated device clock minus hospital clock",
         ),
     ),
     unit(
         "s",
-        decimal((412, "batch_interval"), device_slot::INTERVAL, "expected interval of batches"),
+        decimal(412, "batch_interval", device_slot::INTERVAL, "expected interval of batches"),
     ),
 ];
 
 /// The columns of facilities. Their rows are built at query time.
 pub const FACILITY: &[Column] = &[
     key(501, "key of the facility"),
-    count((502, "occupied"), facility_slot::OCCUPIED, "inpatients in its wards"),
-    count((503, "beds"), facility_slot::BEDS, "beds ever seen"),
-    count((504, "beds_occupied"), facility_slot::BEDS_OCCUPIED, "beds with one patient"),
-    count((505, "beds_in_conflict"), facility_slot::BEDS_IN_CONFLICT, "beds with several patients"),
-    count((506, "without_bed"), facility_slot::WITHOUT_BED, "inpatients without a bed"),
-    count((507, "beds_ready"), facility_slot::BEDS_EMPTY, "empty beds that are ready"),
-    count((508, "beds_reserved"), facility_slot::BEDS_EMPTY + 1, "empty beds that are reserved"),
-    count((509, "beds_dirty"), facility_slot::BEDS_EMPTY + 2, "empty beds not cleaned"),
-    count((510, "beds_cleaning"), facility_slot::BEDS_EMPTY + 3, "empty beds being cleaned"),
-    count((511, "beds_blocked"), facility_slot::BEDS_EMPTY + 4, "empty beds out of use"),
-    count((512, "beds_closed"), facility_slot::BEDS_EMPTY + 5, "empty beds not staffed"),
+    count(502, "occupied", facility_slot::OCCUPIED, "inpatients in its wards"),
+    count(503, "beds", facility_slot::BEDS, "beds ever seen"),
+    count(504, "beds_occupied", facility_slot::BEDS_OCCUPIED, "beds with one patient"),
+    count(505, "beds_in_conflict", facility_slot::BEDS_IN_CONFLICT, "beds with several patients"),
+    count(506, "without_bed", facility_slot::WITHOUT_BED, "inpatients without a bed"),
+    count(507, "beds_ready", facility_slot::BEDS_EMPTY, "empty beds that are ready"),
+    count(508, "beds_reserved", facility_slot::BEDS_EMPTY + 1, "empty beds that are reserved"),
+    count(509, "beds_dirty", facility_slot::BEDS_EMPTY + 2, "empty beds not cleaned"),
+    count(510, "beds_cleaning", facility_slot::BEDS_EMPTY + 3, "empty beds being cleaned"),
+    count(511, "beds_blocked", facility_slot::BEDS_EMPTY + 4, "empty beds out of use"),
+    count(512, "beds_closed", facility_slot::BEDS_EMPTY + 5, "empty beds not staffed"),
 ];
 
 /// Returns the columns of an entity kind.

@@ -89,7 +89,7 @@ pub(crate) fn read(
                 .take()
                 .into_iter()
                 .for_each(|doubt| of_user.record_skipped(doubt.within("row 2")));
-            add_rows(some, (&columns, &clock, reading), &mut of_user);
+            add_rows(some, &columns, &clock, reading, &mut of_user);
             parts.extend(of_user.finish());
             parts.check()?;
         }
@@ -150,11 +150,11 @@ fn rows<'a>(
     Ok(table)
 }
 
-type Known<'a> = (&'a Columns, &'a Clock, &'a ConversionContext<'a>);
-
 fn add_rows(
     rows: &[Row<'_>],
-    (columns, clock, reading): Known<'_>,
+    columns: &Columns,
+    clock: &Clock,
+    reading: &ConversionContext<'_>,
     parts: &mut PersonPartsBuilder,
 ) {
     let maker = DeviceInfo { manufacturer: "Fitbit".to_owned(), ..DeviceInfo::default() };

@@ -82,11 +82,11 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Vec<String> {
-        let shown = |(_, value, _): Found<'_>| match value {
+        let render = |(_, value, _): Found<'_>| match value {
             Ok(value) => value.to_string(),
             Err(problem) => problem.code.as_str().to_owned(),
         };
-        Values::new(text).map(shown).collect()
+        Values::new(text).map(render).collect()
     }
 
     #[test]

@@ -35,6 +35,6 @@ mod tests {
         assert_eq!(decoded("\u{feff}Zoë".as_bytes()), "Zoë");
         assert_eq!(decoded(b"Zo\xEB"), "Zoë");
         assert_eq!(decoded(b"\xFF\xFEZ\0o\0"), "Zo");
-        assert_eq!(decoded(b"Zo\xC3\xAB Zo\xC3"), "Zoë Zo", "cut within a letter");
+        assert_eq!(decoded(b"Zo\xC3\xAB Zo\xC3"), "Zoë Zo", "truncated within a character");
     }
 }

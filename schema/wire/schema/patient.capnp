@@ -42,6 +42,7 @@ struct TextUpdate {
     set @2 :Text;  # a new value
   }
 }
+
 struct NameUpdate {
   union {
     unset @0 :Void;  # keep
@@ -49,6 +50,7 @@ struct NameUpdate {
     set @2 :PersonName;  # a new value
   }
 }
+
 struct SexUpdate {
   union {
     unset @0 :Void;  # keep
@@ -56,6 +58,7 @@ struct SexUpdate {
     set @2 :AdministrativeSex;  # a new value
   }
 }
+
 struct TimeUpdate {
   union {
     unset @0 :Void;  # keep
@@ -165,12 +168,14 @@ struct MeasuredValue {
   usual @10 :Usual;  # the reference range sent with the value; null: none
 }
 
+# The reference range of a value, in the unit of its measure.
 struct Usual {
-  low @0 :Common.Decimal;  # in the unit of the measure; null: no lower bound
+  low @0 :Common.Decimal;  # null: no lower bound
   high @1 :Common.Decimal;  # null: no upper bound
   standing @2 :UInt8;  # the value relative to the range: 0 unknown, 1 below, 2 within, 3 above
 }
 
+# The values of one measure.
 struct MeasureValues {
   measure @0 :UInt16;  # stable number of the measure; never 0
   values @1 :List(MeasuredValue);  # oldest first
@@ -450,24 +455,29 @@ struct Contributions {
   from @0 :Common.EntityId;  # the retired record
   values @1 :List(ContributedValue);  # with their measures
 }
+
 struct ContributedValue {
   measure @0 :UInt16;  # stable number of the measure; never 0
   value @1 :MeasuredValue;  # what was measured
 }
+
 struct Retired {
   into @0 :Common.EntityId;  # the surviving record
   atUnixMicros @1 :Int64;  # time of the merge
   provenance @2 :Common.Provenance;  # origin of the merge
 }
+
 struct DeviceObservations {
   device @0 :Common.EntityId;  # the device
   observations @1 :List(Common.Observation);  # what it measured
 }
+
 struct DeviceAssociation {
   device @0 :Common.EntityId;  # the device
   isAssociated @1 :Bool;  # whether it is associated with this patient
   atUnixMicros @2 :Int64;  # effective time
 }
+
 struct DeviceSilence {
   device @0 :Common.EntityId;  # the device
   isSilent @1 :Bool;  # whether it has stopped sending

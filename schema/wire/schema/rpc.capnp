@@ -1,17 +1,27 @@
 # The actor RPC API for applications. A session returns patients, devices and facilities as
 # capabilities, which can be restricted and revoked, and can expire. These types are never stored.
+#
 # Evolution: ordinals are only appended; a retired field remains as `obsoleteN @N`; enum value 0 is
 # `unknown`; an absent field keeps the earlier behaviour. Old clients work with every later server.
+#
 # Errors: a failed call raises an exception whose reason contains, after any RPC layer prefix,
-# `<code> retryAfterMs=<n>: <text>`, for example `MED-NODE-001 retryAfterMs=50: no room for more
-# work`. Codes are stable and documented in deploy/runbooks/errors. The text is for display and
-# contains no patient data. Items of a batch fail individually (Failure).
-# Patients: a key, or a record number with an optional assigning authority (NORTH.700001). An
-# ambiguous number gives MED-PAT-002. The first observation for an unknown name creates the patient.
-# Times: microseconds since the Unix epoch, UTC. To catch wrong units, times within 48 days of
-# 1970-01-01 or outside 1800 to 2199 are rejected (MED-NODE-013). Absent text is empty.
+# `<code> retryAfterMs=<n>: <text>`, for example `MED-NODE-001 retryAfterMs=50: overloaded: store
+# queue; ...`. Codes are stable and documented in deploy/runbooks/errors. The text is for display
+# and contains no patient data. Items of a batch fail individually, each with a Failure in its
+# result.
+#
+# Patients: reads and writes identify a patient by key, or by record number with an optional
+# assigning authority (NORTH.700001). A number that matches several patients gives MED-PAT-002.
+#
+# Times: microseconds since the Unix epoch, UTC. A missing required time is rejected (MED-NODE-013).
+# So are times within 48 days of 1970-01-01, before 1800 or after 2199, because they were probably
+# given in seconds, milliseconds or nanoseconds.
+#
+# Text: an absent text field is empty.
+#
 # deadlineMs: the timeout in milliseconds from arrival; 0: the node's default. After MED-NODE-012
 # (deadline exceeded) a write may still take effect. Retry with the same command id to find out.
+#
 # Durability: all returned or pushed data is already durable (ACK-1) and audited (AUD-1).
 @0xfe1c4b35471c5340;
 
@@ -66,9 +76,12 @@ struct StartAt {
   }
 }
 
+# --- Login and sessions ---------------------------------------------------------------------------
+
 # The bootstrap capability of a connection. A connection that does not log in is closed.
 interface Gateway {
   info @0 () -> (node :Text, version :Text, apiVersion :UInt32);
+
   # MED-AUTH-002: the credentials are rejected. MED-AUTH-001: unknown purpose of use.
   login @1 (credentials :Credentials, client :ClientInfo) -> (session :Session);
 }
@@ -81,7 +94,10 @@ struct Credentials {
       purpose @2 :Text;  # HL7 v3 PurposeOfUse code, for example TREAT
     }
     # The same bearer token as for HTTP; MED-AUTH-007 if it is rejected.
-    bearer :group { token @3 :Text; purpose @4 :Text; }
+    bearer :group {
+      token @3 :Text;
+      purpose @4 :Text;  # HL7 v3 PurposeOfUse code
+    }
   }
 }
 
@@ -94,22 +110,33 @@ struct ClientInfo {
 # MED-AUTH-004 expired, MED-AUTH-005 denied. MED-NODE-001: too many calls in flight.
 interface Session {
   patient @0 (key :Text) -> (patient :Patient);
+
   device @1 (key :Text) -> (device :Device);
+
   facility @2 (key :Text) -> (facility :Facility);
+
   cohort @3 (expression :Text) -> (cohort :Cohort);
+
   alerts @4 () -> (alerts :Alerts);
+
   admin @5 () -> (admin :Admin);
+
   # Each item has its own result, in order. At most 1,024 items.
   observeMany @6 (items :List(PatientObservation), deadlineMs :UInt32)
       -> (results :List(ObserveResult));
+
   # For loads of any size: see ObservationStream.
   observeStream @7 () -> (stream :ObservationStream);
+
   # Summaries of at most 1,024 patients, each audited. Default fields: vitals, scores, alerts.
   readMany @8 (patients :List(Text), fields :List(Field), deadlineMs :UInt32)
       -> (results :List(StateResult));
+
   restrict @9 (restrictions :Restrictions) -> (session :Session, revoker :Revoker);
+
   # Restarts the session's lifetime. Cannot revive an ended session or extend a restriction.
   renew @10 () -> (expiresInMs :UInt64);
+
   # Revokes the session and all capabilities derived from it.
   close @11 () -> ();
 }
@@ -118,6 +145,8 @@ interface Revoker {
   # Revokes the capability returned with this revoker, and all capabilities derived from it.
   revoke @0 () -> ();
 }
+
+# --- Patients -------------------------------------------------------------------------------------
 
 struct NewObservation {
   id @0 :Text;  # unique per patient, FHIR id alphabet; empty: derived from the command id.
@@ -147,7 +176,9 @@ struct PatientObservation {
 }
 
 struct Receipt {
-  sequence @0 :UInt64;  # the patient's new journal sequence; 0: unknown, for a duplicate
+  # The patient's journal sequence after the command. A duplicate gets the original receipt. If that
+  # can no longer be reconstructed, the sequence is 0 and the lists are empty.
+  sequence @0 :UInt64;
   repeated @1 :Bool;  # an earlier call with this command id already took effect (ONCE-1)
   recorded @2 :Bool;  # false: the same observation was already stored
   scores @3 :List(Score);  # results that changed
@@ -165,18 +196,24 @@ struct ObserveResult {
 interface Patient {
   # commandId is an idempotency key, unique per principal: a retry has no second effect. The same id
   # with different content is rejected with MED-NODE-011. Empty: no deduplication.
+  # The first observation for an unknown patient creates the patient under the key that was used.
   observe @0 (observation :NewObservation, commandId :Text, deadlineMs :UInt32)
       -> (receipt :Receipt);
+
   # MED-PAT-001: there is no such patient.
   state @1 (fields :List(Field), deadlineMs :UInt32) -> (state :LiveState);
+
   # Sorted by effective time, latest first. cursor: the `next` value of the previous page.
   timeline @2 (window :TimeWindow, limit :UInt32, cursor :Data, deadlineMs :UInt32)
       -> (items :List(TimelineItem), next :Data);
+
   # model: its label; empty: all. asOfUnixMicros 0: the current results.
   explain @3 (model :Text, asOfUnixMicros :Int64, deadlineMs :UInt32)
       -> (explanations :List(Explanation));
+
   # All events of this patient, in journal order.
   subscribe @4 (start :StartAt, subscriber :PatientSubscriber) -> (subscription :Subscription);
+
   restrict @5 (restrictions :Restrictions) -> (patient :Patient, revoker :Revoker);
 }
 
@@ -190,6 +227,7 @@ struct TimeWindow {
 # outcomes and at most 1,024 failures.
 interface ObservationStream {
   push @0 (items :List(PatientObservation)) -> ();
+
   # Returns when every pushed item has an outcome. The stream accepts no further items.
   finish @1 () -> (summary :StreamSummary);
 }
@@ -339,6 +377,8 @@ struct ScoreInput {
   source @5 :Text;  # sending system; may be empty
 }
 
+# --- Subscriptions and alerts ---------------------------------------------------------------------
+
 # Pushes deliver only durable events, each once and in order. Returning from push acknowledges it,
 # and at most 4 are outstanding. After 10 s without an acknowledgement, the server calls end
 # (MED-RPC-001) and drops the subscriber. Nothing is lost: resubscribe after the last position.
@@ -355,6 +395,7 @@ interface AlertSubscriber {
 interface Subscription {
   # The position after the last acknowledged push.
   position @0 () -> (position :Data);
+
   cancel @1 () -> ();  # dropping the capability also cancels
 }
 
@@ -380,9 +421,12 @@ interface Alerts {
   # Open alerts of at most `limit` patients (0: 100, maximum 1,000). Subscribe after `position` to
   # receive every change made after this page was read.
   list @0 (limit :UInt32, cursor :Data) -> (alerts :List(PatientAlert), next :Data, position :Data);
+
   acknowledge @1 (patient :Text, alert :Text, commandId :Text)
       -> (alert :Alert, repeated :Bool);  # MED-PAT-004: no such open alert
+
   resolve @2 (patient :Text, alert :Text, commandId :Text) -> (alert :Alert, repeated :Bool);
+
   subscribe @3 (start :StartAt, filter :AlertFilter, subscriber :AlertSubscriber)
       -> (subscription :Subscription);
 }
@@ -399,9 +443,12 @@ struct AlertFilter {
   ward @2 :Text;  # the ward of that encounter
 }
 
+# --- Devices, facilities, cohorts and administration ----------------------------------------------
+
 interface Device {
   # MED-DEV-001: there is no such device.
   state @0 (deadlineMs :UInt32) -> (state :DeviceState);
+
   restrict @1 (restrictions :Restrictions) -> (device :Device, revoker :Revoker);
 }
 
@@ -417,7 +464,9 @@ struct DeviceState {
 interface Facility {
   # MED-FAC-001: there is no such facility. atUnixMicros 0: after all recorded events.
   census @0 (atUnixMicros :Int64, deadlineMs :UInt32) -> (wards :List(WardCensus));
+
   beds @1 (deadlineMs :UInt32) -> (beds :List(Bed));
+
   restrict @2 (restrictions :Restrictions) -> (facility :Facility, revoker :Revoker);
 }
 
@@ -431,7 +480,9 @@ struct Bed {
   room @1 :Text;
   bed @2 :Text;
   status @3 :Text;  # ready, reserved, dirty, cleaning, blocked, closed, occupied, conflict
-  patients @4 :List(Text);  # keys of the occupants; empty for those hidden from the caller
+  # Keys of the occupants; empty for those hidden from the caller. More than one occupant is a
+  # conflict that staff must resolve.
+  patients @4 :List(Text);
 }
 
 # A query over all entities, in the syntax of `medulla query`. MED-QRY-001: invalid query.

@@ -52,11 +52,11 @@ impl PatientSet {
     ///
     /// # Errors
     /// Returns [`WireError`] if the encoding is invalid.
-    pub fn contains(&self, wanted: &str) -> Result<bool, WireError> {
+    pub fn contains(&self, requested: &str) -> Result<bool, WireError> {
         let mut is_found = false;
         self.walk(|key| {
-            is_found = key == wanted;
-            if key >= wanted { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            is_found = key == requested;
+            if key >= requested { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         Ok(is_found)
     }

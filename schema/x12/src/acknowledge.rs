@@ -124,7 +124,7 @@ fn validate_sets<'a>(
     reading: &ConversionContext<'_>,
 ) -> Vec<ValidatedSet<'a>> {
     let mut numbers = std::collections::BTreeSet::new();
-    let judged = group.sets.iter().map(|set| {
+    let validated = group.sets.iter().map(|set| {
         let mut codes = envelope::set(set);
         let control = set.segments.first().map_or("", |st| st.at(2));
         if !numbers.insert(control) {
@@ -151,5 +151,5 @@ fn validate_sets<'a>(
         }
         ValidatedSet { set, verdict, codes, faults }
     });
-    judged.collect()
+    validated.collect()
 }

@@ -13,7 +13,7 @@ use crate::systems;
 pub(crate) struct Policy<'a> {
     /// The kind of message that describes the policy. Each kind carries different data and so gets
     /// its own Coverage; otherwise a claim would erase the periods from an enrolment.
-    pub(crate) told_by: &'static str,
+    pub(crate) reported_by: &'static str,
     pub(crate) patient: &'a Value,
     pub(crate) insured: Insured<'a>,
     /// The policyholder, if the patient is a dependent.
@@ -35,13 +35,13 @@ pub(crate) struct Policy<'a> {
 impl<'a> Policy<'a> {
     /// Creates a policy with only the patient, the insured person and the payer set.
     pub(crate) fn new(
-        told_by: &'static str,
+        reported_by: &'static str,
         patient: &'a Value,
         insured: Insured<'a>,
         payer: Value,
     ) -> Self {
         Self {
-            told_by,
+            reported_by,
             patient,
             insured,
             holder: None,
@@ -61,7 +61,7 @@ impl<'a> Policy<'a> {
     pub(crate) fn put(self, shelf: &mut PartBuilder, context: &Context<'_>) -> Value {
         let Insured { policy, party, payer, is_subscriber, .. } = self.insured;
         let name = [
-            self.told_by,
+            self.reported_by,
             referenced_draft_name(&self.payer),
             policy,
             referenced_draft_name(self.patient),

@@ -36,10 +36,11 @@ struct Subject<'a> {
 pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     let hierarchy = Hierarchy::new(context.set.segments);
     for level in &hierarchy.levels {
-        let says = |name: &str| find_by_name(level.segments, name).is_some();
+        let has_segment = |name: &str| find_by_name(level.segments, name).is_some();
         let is_person = matches!(level.code, "22" | "23");
-        let is_asked = says("EQ") || says("EB") || says("AAA") || !level.has_children;
-        if !(is_asked && (is_person || says("AAA"))) {
+        let is_subject =
+            has_segment("EQ") || has_segment("EB") || has_segment("AAA") || !level.has_children;
+        if !(is_subject && (is_person || has_segment("AAA"))) {
             continue;
         }
         let above = hierarchy.ancestors(level);
@@ -145,8 +146,8 @@ impl<'a> Subject<'a> {
         let (patient, insured) = self.person(shelf)?;
         let insurer = self.organization(shelf, self.payer);
         let provider = self.provider.map(|party| shelf.provider(context, party));
-        let asked = self.own.iter().filter(|segment| segment.name() == "EQ");
-        let items: Vec<Value> = asked.flat_map(inquiry_items).collect();
+        let inquiries = self.own.iter().filter(|segment| segment.name() == "EQ");
+        let items: Vec<Value> = inquiries.flat_map(inquiry_items).collect();
         let mut resource = json!({
             "resourceType": "CoverageEligibilityRequest",
             "identifier": self.numbers(),
@@ -171,7 +172,7 @@ impl<'a> Subject<'a> {
         let (patient, insured) = self.person(shelf)?;
         let insurer = self.organization(shelf, self.payer);
         let provider = self.provider.map(|party| shelf.provider(context, party));
-        let told = benefits::benefits(context, shelf, self.own);
+        let summary = benefits::benefits(context, shelf, self.own);
         let errors = errors(self.own);
         let span = context.span_by_qualifier(self.own, &["291", "346", "356", "307"]);
         let end = context.span_by_qualifier(self.own, &["347", "357"]).map(|end| end.start);
@@ -187,19 +188,19 @@ impl<'a> Subject<'a> {
             relationship: if self.is_subscriber { "18" } else { benefits::relation(self.own) },
             classes: vec![
                 ("group", crate::find::reference(self.own, "6P"), ""),
-                ("plan", told.plan, ""),
+                ("plan", summary.plan, ""),
             ],
             period: period.clone(),
-            has_ended: told.in_force == Some(false),
+            has_ended: summary.in_force == Some(false),
             ..Policy::new("eligibility", &patient, insured, insurer.clone())
         };
-        let is_refused = told.items.is_empty() && !errors.is_empty();
+        let is_refused = summary.items.is_empty() && !errors.is_empty();
         let insurance = (!is_refused).then(|| {
             json!({
                 "coverage": policy.put(shelf, context),
-                "inforce": told.in_force,
+                "inforce": summary.in_force,
                 "benefitPeriod": period,
-                "item": told.items,
+                "item": summary.items,
             })
         });
         let name = self.name();

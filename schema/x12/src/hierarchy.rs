@@ -35,10 +35,10 @@ impl<'a> Hierarchy<'a> {
             let Some(hl) = segments.first() else { continue };
             let code = hl.at(3);
             let depth = depth(code);
-            let said = numbers.get(hl.at(2)).copied();
+            let declared_parent = numbers.get(hl.at(2)).copied();
             let is_above =
                 |at: &usize| levels.get(*at).is_some_and(|level| self::depth(level.code) < depth);
-            let parent = said.filter(is_above);
+            let parent = declared_parent.filter(is_above);
             let parent = parent.or_else(|| last.range(..depth).map(|(_, at)| *at).max());
             if let Some(above) = parent.and_then(|at| levels.get_mut(at)) {
                 above.has_children = true;

@@ -211,7 +211,7 @@ fn provider_number(kind: &str, value: &str) -> Option<Value> {
         number["type"] = json!({ "coding": [{ "system": type_system, "code": code }] });
         Some(number)
     };
-    let said = |text: &str| Some(json!({ "type": { "text": text }, "value": value }));
+    let with_type = |text: &str| Some(json!({ "type": { "text": text }, "value": value }));
     match kind {
         "XX" => typed(systems::NPI, systems::NUMBER_TYPE, "NPI"),
         "24" | "FI" | "EI" | "TJ" => typed(systems::TAX, systems::NUMBER_TYPE, "TAX"),
@@ -220,9 +220,9 @@ fn provider_number(kind: &str, value: &str) -> Option<Value> {
         "NI" | "NF" => typed(systems::NAIC, systems::CARIN_NUMBER_TYPE, "naiccode"),
         "1G" => typed("", systems::NUMBER_TYPE, "UPIN"),
         "0B" => typed("", systems::NUMBER_TYPE, "SL"),
-        "46" => said("Electronic transmitter number"),
-        _ if is_given_by_payer(kind) => said("Number with the payer"),
-        "LU" => said("Number of the place"),
+        "46" => with_type("Electronic transmitter number"),
+        _ if is_given_by_payer(kind) => with_type("Number with the payer"),
+        "LU" => with_type("Number of the place"),
         _ => None,
     }
 }

@@ -177,12 +177,12 @@ impl Review<'_> {
     fn items(&self) -> Vec<Value> {
         let context = self.context;
         let (_, levels) = split_loops(self.own, |segment| segment.name() == "HL");
-        let says = |level: &&[Segment<'_>]| {
+        let has_content = |level: &&[Segment<'_>]| {
             find_by_name(level, "UM").is_some() || service(level).is_some()
         };
         let services: Vec<&[Segment<'_>]> =
             levels.iter().copied().filter(|level| service(level).is_some()).collect();
-        let events = levels.iter().copied().filter(says);
+        let events = levels.iter().copied().filter(has_content);
         let services = if services.is_empty() { events.collect() } else { services };
         let mut items = Vec::with_capacity(services.len());
         for level in services {

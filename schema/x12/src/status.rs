@@ -49,12 +49,12 @@ pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
             shared.extend(above.iter().map(|level| before_claims(level)));
             shared.push(person);
             let unit = Unit { set: context.set, above: shared, own };
-            let asked = ClaimStatusLoop::new(context, &above, level, person, own);
+            let status_loop = ClaimStatusLoop::new(context, &above, level, person, own);
             let mut shelf = PartBuilder::default();
             let read = unit.check_size().and_then(|()| match context.set.kind() {
-                _ if !is_person => asked.put_batch(&mut shelf),
-                "276" => asked.put_request(&mut shelf),
-                _ => asked.put_response(&mut shelf),
+                _ if !is_person => status_loop.put_batch(&mut shelf),
+                "276" => status_loop.put_request(&mut shelf),
+                _ => status_loop.put_response(&mut shelf),
             });
             parts.push(match read {
                 Ok(()) => shelf.into_part(context, &unit),

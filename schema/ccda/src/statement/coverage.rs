@@ -10,12 +10,12 @@ use crate::xml::Element;
 /// Adds the policies of a patient.
 pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) -> Vec<Value> {
     let element = statement.element;
-    let mut made = Vec::new();
+    let mut built = Vec::new();
     let policies: Vec<&'a Element> = parts(element).filter(|part| &*part.name == "act").collect();
     for policy in policies {
-        made.push(read_policy(document, policy));
+        built.push(read_policy(document, policy));
     }
-    made
+    built
 }
 
 fn read_policy<'a>(document: &mut Document<'a>, policy: &'a Element) -> Value {

@@ -20,7 +20,7 @@ struct Barcode {
     device: Option<String>,
     lot: Option<String>,
     serial: Option<String>,
-    made: Option<String>,
+    manufactured: Option<String>,
     expires: Option<String>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
             json!({ "resourceType": "Device", "type": kind, "patient": document.person });
         devices.push(document.add(element, resource));
     }
-    let mut made = Vec::new();
+    let mut manufactured = Vec::new();
     for device in devices {
         let source = &document.source;
         let state = element.child("statusCode").and_then(|status| status.attribute("code"));
@@ -65,11 +65,11 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
             "timingPeriod": { "start": since },
             "device": device,
         });
-        made.push(document.add(element, resource));
-        made.push(device);
+        manufactured.push(document.add(element, resource));
+        manufactured.push(device);
     }
-    made.extend(inner(document, statement));
-    made
+    manufactured.extend(inner(document, statement));
+    manufactured
 }
 
 /// Adds a `Device` from a product role in a procedure or supply.
@@ -81,12 +81,10 @@ pub(crate) fn device<'a>(document: &mut Document<'a>, role: &'a Element) -> Valu
         source.words(maker.and_then(|maker| maker.child("desc").or_else(|| maker.child("name"))));
     let barcode = role.children("id").find(|id| id.attribute("root") == Some(UDI));
     let barcode = barcode.and_then(|id| id.attribute("extension"));
-    let said = barcode.map(read_barcode).unwrap_or_default();
+    let udi = barcode.map(read_barcode).unwrap_or_default();
     let carrier = barcode.map(|text| {
-        let issuer = said.device.as_ref().map(|_| "http://hl7.org/fhir/NamingSystem/gs1-di");
-        prune_empty(
-            json!({ "deviceIdentifier": said.device, "issuer": issuer, "carrierHRF": text }),
-        )
+        let issuer = udi.device.as_ref().map(|_| "http://hl7.org/fhir/NamingSystem/gs1-di");
+        prune_empty(json!({ "deviceIdentifier": udi.device, "issuer": issuer, "carrierHRF": text }))
     });
     let kind = source.concept(device.child("code"));
     let resource = json!({
@@ -94,10 +92,10 @@ pub(crate) fn device<'a>(document: &mut Document<'a>, role: &'a Element) -> Valu
         "identifier": source.identifiers(role),
         "udiCarrier": [carrier],
         "manufacturer": maker,
-        "manufactureDate": said.made,
-        "expirationDate": said.expires,
-        "lotNumber": said.lot,
-        "serialNumber": said.serial,
+        "manufactureDate": udi.manufactured,
+        "expirationDate": udi.expires,
+        "lotNumber": udi.lot,
+        "serialNumber": udi.serial,
         "modelNumber": source.words(device.child("manufacturerModelName")),
         "type": if kind.is_null() { absent(device.child("code")) } else { kind },
         "patient": document.person,
@@ -119,7 +117,7 @@ fn read_barcode(text: &str) -> Barcode {
             "01" => barcode.device = value,
             "10" => barcode.lot = value,
             "21" => barcode.serial = value,
-            "11" => barcode.made = value.as_deref().and_then(day),
+            "11" => barcode.manufactured = value.as_deref().and_then(day),
             "17" => barcode.expires = value.as_deref().and_then(day),
             _ => {}
         }
@@ -143,7 +141,7 @@ mod tests {
             device: Some("00848486001048".to_owned()),
             lot: Some("ABC124".to_owned()),
             serial: Some("7".to_owned()),
-            made: Some("2016-03-30".to_owned()),
+            manufactured: Some("2016-03-30".to_owned()),
             expires: None,
         };
         assert_eq!(read_barcode(text), expected);

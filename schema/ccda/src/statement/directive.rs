@@ -39,7 +39,7 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         "verification": verified.collect::<Vec<_>>(),
         "provision": prune_empty(json!({ "period": period, "code": [wish] })),
     });
-    let mut made = vec![document.add(element, resource)];
-    made.extend(inner(document, statement));
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(inner(document, statement));
+    built
 }

@@ -68,8 +68,8 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
     });
     let time = element.child("effectiveTime");
     put_time(&mut resource, "occurrenceDateTime", source.time(time), time);
-    let made = document.add(element, resource);
-    let mut all = vec![made];
+    let built = document.add(element, resource);
+    let mut all = vec![built];
     all.extend(inner(document, statement));
     all
 }

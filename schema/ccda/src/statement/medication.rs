@@ -17,15 +17,15 @@ const ADMINISTERED_SECTIONS: [&str; 2] = ["29549-3", "10185-7"];
 /// Adds a medication.
 pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) -> Vec<Value> {
     let element = statement.element;
-    let made = match () {
+    let built = match () {
         () if !statement.is_event() => order(document, statement),
         () if ADMINISTERED_SECTIONS.contains(&statement.section) => {
             administration(document, statement)
         }
         () => medication_statement(document, statement),
     };
-    let made = document.add(element, made);
-    let mut all = vec![made];
+    let built = document.add(element, built);
+    let mut all = vec![built];
     all.extend(inner(document, statement));
     all
 }
@@ -219,14 +219,14 @@ fn set_timing_bounds(dosages: &mut Vec<Value>, bounds: &Value) {
         dosages.push(json!({}));
     }
     for dosage in dosages {
-        for (name, said) in bounds {
-            match said.as_object() {
+        for (name, specified) in bounds {
+            match specified.as_object() {
                 Some(members) => {
                     for (member, value) in members {
                         dosage["timing"][name][member] = value.clone();
                     }
                 }
-                None => dosage["timing"][name] = said.clone(),
+                None => dosage["timing"][name] = specified.clone(),
             }
         }
     }

@@ -51,9 +51,9 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         "content": [{ "attachment": attachment }],
         "context": { "period": source.period(element.child("effectiveTime")) },
     });
-    let mut made = vec![document.add(element, resource)];
-    made.extend(inner(document, statement));
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(inner(document, statement));
+    built
 }
 
 /// Returns the content of a note: an embedded file, or the referenced part of the narrative.

@@ -80,9 +80,9 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
     let (own, others): (Vec<_>, Vec<_>) =
         members.drain(..).partition(|one| refers_to_type(one, "Observation"));
     resource["hasMember"] = json!(own);
-    let mut made = vec![document.add(element, resource)];
-    made.extend(others);
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(others);
+    built
 }
 
 /// Builds an `Observation` without its members.
@@ -188,15 +188,15 @@ fn location_component(source: &Source<'_>, participant: &Element) -> Option<Valu
     let kind = participant.attribute("typeCode").filter(|kind| matches!(*kind, "LOC" | "IND"))?;
     let address = role.child("addr").map(|address| source.address(address)).unwrap_or_default();
     let entity = role.child("playingEntity");
-    let mut said = source.concept(role.child("code"));
-    if said.is_null() {
-        said = source.concept(entity.and_then(|entity| entity.child("code")));
+    let mut converted = source.concept(role.child("code"));
+    if converted.is_null() {
+        converted = source.concept(entity.and_then(|entity| entity.child("code")));
     }
     let name = source.words(entity.and_then(|entity| entity.child("name")));
-    if let Some(name) = name.filter(|_| said["text"].is_null()) {
-        said["text"] = json!(name);
+    if let Some(name) = name.filter(|_| converted["text"].is_null()) {
+        converted["text"] = json!(name);
     }
-    if said.is_null() && address.is_null() {
+    if converted.is_null() && address.is_null() {
         return None;
     }
     let url = "http://hl7.org/fhir/us/ph-library/StructureDefinition/us-ph-address-extension";
@@ -204,7 +204,7 @@ fn location_component(source: &Source<'_>, participant: &Element) -> Option<Valu
     Some(prune_empty(json!({
         "extension": [address],
         "code": term("v3-ParticipationType", kind, ""),
-        "valueCodeableConcept": said,
+        "valueCodeableConcept": converted,
     })))
 }
 
@@ -217,13 +217,13 @@ fn ranges(source: &Source<'_>, element: &Element) -> Vec<Value> {
         let is_normal = meaning.is_null() || meaning["code"] == "N";
         let value = range.child("value");
         let text = source.words(range.child("text")).or_else(|| source.words(value));
-        let mut said = prune_empty(json!({ "text": text }));
+        let mut converted = prune_empty(json!({ "text": text }));
         if let Some(Value::Object(ends)) = value.map(|value| source.range(value)) {
             for (name, end) in ends {
-                said[name] = end;
+                converted[name] = end;
             }
         }
-        Some(said).filter(|said| is_normal && !said.is_null())
+        Some(converted).filter(|converted| is_normal && !converted.is_null())
     });
     ranges.collect()
 }
@@ -244,7 +244,7 @@ pub(crate) fn notes(source: &Source<'_>, element: &Element) -> Vec<Value> {
 pub(crate) fn specimens<'a>(document: &mut Document<'a>, element: &'a Element) -> Vec<Value> {
     let roles: Vec<&'a Element> =
         element.children("specimen").filter_map(|one| one.child("specimenRole")).collect();
-    let mut made = Vec::new();
+    let mut built = Vec::new();
     for role in roles {
         let source = &document.source;
         let matter = role.child("specimenPlayingEntity");
@@ -263,8 +263,8 @@ pub(crate) fn specimens<'a>(document: &mut Document<'a>, element: &'a Element) -
             "note": [note],
         });
         if !resource["type"].is_null() || resource["identifier"][0].is_object() {
-            made.push(document.add(role, resource));
+            built.push(document.add(role, resource));
         }
     }
-    made
+    built
 }

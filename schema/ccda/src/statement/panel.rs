@@ -27,13 +27,13 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         if second.contains(&part.serial) {
             continue;
         }
-        let made = match pairs.remove(&part.serial) {
+        let built = match pairs.remove(&part.serial) {
             Some(diastolic) if !document.is_full(part) => {
                 vec![pressure(document, [statement.part(part), statement.part(diastolic)])]
             }
             Some(_) | None => read_statement(document, statement.part(part)),
         };
-        for one in made {
+        for one in built {
             if refers_to_type(&one, "Observation") { members.push(one) } else { others.push(one) }
         }
     }
@@ -51,9 +51,9 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         "hasMember": members,
     });
     put_effective_time(document, element, None, &mut resource);
-    let mut made = vec![document.add(element, resource)];
-    made.extend(others);
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(others);
+    built
 }
 
 /// Pairs each systolic pressure, keyed by its element serial, with the diastolic pressure of the
@@ -137,7 +137,7 @@ pub(crate) fn results<'a>(document: &mut Document<'a>, statement: Statement<'a>)
         "conclusion": conclusion.join("\n"),
     });
     put_effective_time(document, element, None, &mut resource);
-    let mut made = vec![document.add(element, resource)];
-    made.extend(others);
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(others);
+    built
 }

@@ -69,9 +69,9 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
     if let Some(when) = source.when(element.child("effectiveTime")) {
         when.put(&mut resource, "occurrence");
     }
-    let mut made = vec![document.add(element, resource)];
-    made.extend(parts);
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(parts);
+    built
 }
 
 fn priority(element: &Element) -> Option<&'static str> {

@@ -70,9 +70,9 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         Some(when) => when.put(&mut resource, "performed"),
         None => put_time(&mut resource, "performedDateTime", None, time),
     }
-    let mut made = vec![document.add(element, resource)];
-    made.extend(parts);
-    made
+    let mut built = vec![document.add(element, resource)];
+    built.extend(parts);
+    built
 }
 
 /// Returns the procedure's code, falling back to its text.

@@ -47,17 +47,17 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
         Some(_) | None => {}
     }
     let visit = document.add(element, resource);
-    let mut made = vec![visit.clone()];
+    let mut built = vec![visit.clone()];
     for part in parts(element) {
         for one in read_statement(document, statement.part(part)) {
             if refers_to_type(&one, "Condition") {
                 document.extend(&visit, "diagnosis", json!({ "condition": one }));
                 document.complete(&one, "encounter", &visit);
             }
-            made.push(one);
+            built.push(one);
         }
     }
-    made
+    built
 }
 
 /// Adds the encounter that a document is about.

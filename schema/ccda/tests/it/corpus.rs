@@ -14,13 +14,10 @@ use crate::{faults, read};
 /// For each file, the resource counts by type and the number of skipped items, or the error code.
 const EXPECTED: &str = include_str!("../expected/corpus.txt");
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    Some(found?.join("ccda"))
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root).join("ccda")
 }
 
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
@@ -48,9 +45,10 @@ fn outcome(bytes: &[u8]) -> String {
     text
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn every_file_converts_to_the_expected_resources() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let mut found = Vec::new();
     files(&folder, &mut found);
     let mut lines: Vec<String> = found
@@ -68,9 +66,10 @@ fn every_file_converts_to_the_expected_resources() {
     assert_eq!(lines.len(), expected.len());
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn truncated_documents_are_processed_quickly() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let mut found = Vec::new();
     files(&folder, &mut found);
     for path in found {
@@ -83,61 +82,83 @@ fn truncated_documents_are_processed_quickly() {
 
 /// Asserts that a resource with the given type and code has the expected value at a JSON pointer.
 #[track_caller]
-fn says(part: &Part, kind: &str, code: &str, pointer: &str, expected: Value) {
-    let said = part.drafts.iter().filter(|draft| draft.resource_type() == kind);
-    let said = said.map(|draft| draft.resource.expose());
-    let said =
-        said.filter(|one| code.is_empty() || one.to_string().contains(&format!("\"{code}\"")));
-    let said: Vec<_> = said.map(|one| one.pointer(pointer).cloned().unwrap_or_default()).collect();
-    assert!(said.contains(&expected), "{kind} {code}{pointer}: {said:?}");
+fn assert_has_value(part: &Part, kind: &str, code: &str, pointer: &str, expected: Value) {
+    let actual = part.drafts.iter().filter(|draft| draft.resource_type() == kind);
+    let actual = actual.map(|draft| draft.resource.expose());
+    let actual =
+        actual.filter(|one| code.is_empty() || one.to_string().contains(&format!("\"{code}\"")));
+    let actual: Vec<_> =
+        actual.map(|one| one.pointer(pointer).cloned().unwrap_or_default()).collect();
+    assert!(actual.contains(&expected), "{kind} {code}{pointer}: {actual:?}");
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn a_transfer_summary_converts_to_the_values_in_its_text() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let part = read(&fs::read(folder.join("ms-fhir-converter/Transfer_Summary.xml")).unwrap());
     let part = part.unwrap();
     let value = "/valueQuantity/value";
-    says(&part, "Observation", "6690-2", value, json!(6.7));
-    says(&part, "Observation", "6690-2", "/referenceRange/0/high/value", json!(10.8));
-    says(&part, "Observation", "777-3", "/valueQuantity/unit", json!("10*9/L"));
-    says(&part, "Observation", "72166-2", "/valueCodeableConcept/coding/0/code", json!("8517006"));
-    says(&part, "Immunization", "103", "/statusReason/coding/0/code", json!("PATOBJ"));
-    says(&part, "FamilyMemberHistory", "FTH", "/condition/0/onsetAge/value", json!(57));
-    says(&part, "Encounter", "99241", "/class/code", json!("AMB"));
-    says(&part, "Consent", "75278-2", "/provision/code/0/coding/0/code", json!("304253006"));
-    says(&part, "Patient", "", "/birthDate", json!("1945-05-01"));
-    says(&part, "MedicationStatement", "573621", "/dosage/0/timing/repeat/period", json!(6));
+    assert_has_value(&part, "Observation", "6690-2", value, json!(6.7));
+    assert_has_value(&part, "Observation", "6690-2", "/referenceRange/0/high/value", json!(10.8));
+    assert_has_value(&part, "Observation", "777-3", "/valueQuantity/unit", json!("10*9/L"));
+    assert_has_value(
+        &part,
+        "Observation",
+        "72166-2",
+        "/valueCodeableConcept/coding/0/code",
+        json!("8517006"),
+    );
+    assert_has_value(&part, "Immunization", "103", "/statusReason/coding/0/code", json!("PATOBJ"));
+    assert_has_value(&part, "FamilyMemberHistory", "FTH", "/condition/0/onsetAge/value", json!(57));
+    assert_has_value(&part, "Encounter", "99241", "/class/code", json!("AMB"));
+    assert_has_value(
+        &part,
+        "Consent",
+        "75278-2",
+        "/provision/code/0/coding/0/code",
+        json!("304253006"),
+    );
+    assert_has_value(&part, "Patient", "", "/birthDate", json!("1945-05-01"));
+    assert_has_value(
+        &part,
+        "MedicationStatement",
+        "573621",
+        "/dosage/0/timing/repeat/period",
+        json!(6),
+    );
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn a_reportability_response_has_its_condition_and_authority() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let name = "ecr/2fd1b9-ecr_sample_input_good_with_RR.xml";
     let part = read(&fs::read(folder.join(name)).unwrap()).unwrap();
     let condition = "/valueCodeableConcept/coding/0/code";
-    says(&part, "Observation", "64572001", condition, json!("3928002"));
+    assert_has_value(&part, "Observation", "64572001", condition, json!("3928002"));
     let reportable = "/extension/0/valueCodeableConcept/coding/0/display";
-    says(&part, "Observation", "RRVS7", reportable, json!("Reportable"));
-    says(
+    assert_has_value(&part, "Observation", "RRVS7", reportable, json!("Reportable"));
+    assert_has_value(
         &part,
         "Observation",
         "RRVS7",
         "/performer/0/display",
         json!("State Department of Health"),
     );
-    says(&part, "Observation", "BRA", "/code/coding/0/display", json!("Travel"));
+    assert_has_value(&part, "Observation", "BRA", "/code/coding/0/display", json!("Travel"));
     let flag = "/section/1/entry/1/extension/0/extension/2/valueCoding/code";
-    says(&part, "Composition", "", flag, json!("27836007"));
+    assert_has_value(&part, "Composition", "", flag, json!("27836007"));
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn an_embedded_file_is_preserved() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let name = "hl7-examples/Unstructured/CDA_with_Embedded_PDF_1/Unstructured_Document_embed.xml";
     let part = read(&fs::read(folder.join(name)).unwrap()).unwrap();
     let document = ("DocumentReference", "");
-    says(
+    assert_has_value(
         &part,
         "DocumentReference",
         "",

@@ -142,8 +142,8 @@ fn no_known_medications_is_not_converted_to_not_taken() {
         let part = read(text.as_bytes()).unwrap();
         let statement = resource(&part, "MedicationStatement");
         let concept = &statement["medicationCodeableConcept"];
-        let said = concept["text"].as_str().or_else(|| concept["coding"][0]["code"].as_str());
-        (statement["status"].to_string(), said.unwrap().to_owned())
+        let label = concept["text"].as_str().or_else(|| concept["coding"][0]["code"].as_str());
+        (statement["status"].to_string(), label.unwrap().to_owned())
     };
     assert_eq!(stated(&text), ("\"not-taken\"".to_owned(), "Metoprolol 50 mg".to_owned()));
     assert_eq!(stated(&nothing), ("\"active\"".to_owned(), "no-known-medications".to_owned()));

@@ -1,7 +1,6 @@
 //! Integration tests on complete documents.
 
-#![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod corpus;
 mod example;

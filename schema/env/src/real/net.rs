@@ -92,13 +92,13 @@ mod tests {
         let server = server.detach().unwrap().attach().unwrap();
         let (mut reader, mut writer) = server.split();
         client.write_all(b"ask").await.unwrap();
-        let mut asked = [0; 3];
-        reader.read_exact(&mut asked).await.unwrap();
+        let mut request = [0; 3];
+        reader.read_exact(&mut request).await.unwrap();
         writer.write_all(b"answer").await.unwrap();
         drop((reader, writer));
         let mut answer = Vec::new();
         client.read_to_end(&mut answer).await.unwrap();
-        assert_eq!((&asked[..], &answer[..]), (&b"ask"[..], &b"answer"[..]));
+        assert_eq!((&request[..], &answer[..]), (&b"ask"[..], &b"answer"[..]));
     }
 
     #[tokio::test]

@@ -80,7 +80,7 @@ fn parent_links_survive_yields_tasks_and_nodes() {
                 carried
             }))
             .await;
-        assert!(child(Operation::Submit).is_none(), "the thread works on nothing any more");
+        assert!(child(Operation::Submit).is_none(), "the thread has no current span");
         // Simulate another task that uses the captured span later.
         carried.child(Operation::Commit).unwrap().end(Outcome::Failed("store"));
         root.end(Outcome::Done("done"));
@@ -118,11 +118,11 @@ fn traceparent_decides_sampling_and_otherwise_it_is_random() {
     let count =
         (0..100_000).filter(|_| tracer.request(Operation::MllpMessage, None).is_some()).count();
     assert!((800..1_200).contains(&count), "one in a hundred: {count}");
-    let asked = |flag: &str| {
+    let with_flag = |flag: &str| {
         let text = format!("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-{flag}");
         (0..100).filter(|_| tracer.request(Operation::HttpRequest, Some(&text)).is_some()).count()
     };
-    assert_eq!((asked("01"), asked("00")), (100, 0));
+    assert_eq!((with_flag("01"), with_flag("00")), (100, 0));
 }
 
 #[test]
@@ -141,5 +141,5 @@ fn a_full_queue_drops_spans_and_counts_them() {
     let taken = tracer.take(10);
     assert_eq!((taken.len(), taken[0].labels.len()), (10, LABELS_MAX));
     tracer.request(Operation::RpcCall, None).unwrap().end(Outcome::Done("done"));
-    assert_eq!(tracer.counts().unwrap().dropped, 3, "there is room again");
+    assert_eq!(tracer.counts().unwrap().dropped, 3, "capacity is available again");
 }

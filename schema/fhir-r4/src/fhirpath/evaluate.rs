@@ -291,7 +291,7 @@ pub(super) fn filter<'s, 'a>(
 pub(super) fn is_of(item: &Item<'_>, of: &TypeName) -> bool {
     match item {
         Item::Node(node) => {
-            node.model.zip(of.fhir).is_some_and(|(model, wanted)| model.is_a(wanted))
+            node.model.zip(of.fhir).is_some_and(|(model, requested)| model.is_a(requested))
         }
         _ => of.system == Some(navigate::system(item)),
     }
@@ -302,8 +302,8 @@ pub(super) fn is_of(item: &Item<'_>, of: &TypeName) -> bool {
 pub(super) fn is_exactly(item: &Item<'_>, of: &TypeName) -> bool {
     match item {
         Item::Node(node) if node.model.is_some_and(model::Model::is_primitive) => {
-            node.model.zip(of.fhir).is_some_and(|(model, wanted)| {
-                std::ptr::eq(model, wanted) || !wanted.is_primitive() && model.is_a(wanted)
+            node.model.zip(of.fhir).is_some_and(|(model, requested)| {
+                std::ptr::eq(model, requested) || !requested.is_primitive() && model.is_a(requested)
             })
         }
         _ => is_of(item, of),

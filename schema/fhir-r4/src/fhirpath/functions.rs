@@ -83,8 +83,8 @@ impl<'s, 'a> Invocation<'_, 's, 'a> {
         fault.at(self.at)
     }
 
-    fn wrong(&self, wanted: &'static str) -> PathError {
-        self.fault(PathFault::WrongType(wanted))
+    fn wrong(&self, expected: &'static str) -> PathError {
+        self.fault(PathFault::WrongType(expected))
     }
 
     fn has(&self, argument: usize) -> bool {

@@ -209,8 +209,8 @@ impl<'t> Lexer<'t> {
 /// Returns the length of `shape` if `text` starts with that pattern, and otherwise 0. In the
 /// pattern, `d` matches a digit.
 fn shape(text: &str, shape: &str) -> usize {
-    let fits = |(byte, wanted): (u8, u8)| {
-        if wanted == b'd' { byte.is_ascii_digit() } else { byte == wanted }
+    let fits = |(byte, expected): (u8, u8)| {
+        if expected == b'd' { byte.is_ascii_digit() } else { byte == expected }
     };
     let has_shape = text.len() >= shape.len() && text.bytes().zip(shape.bytes()).all(fits);
     if has_shape { shape.len() } else { 0 }

@@ -90,8 +90,8 @@ fn untyped<'a>(node: &Node<'a>, name: &str, found: &mut Vec<Item<'a>>) {
 fn of_primitive<'a>(node: &Node<'a>, name: Option<&str>, found: &mut Vec<Item<'a>>) {
     let Some(Value::Object(extras)) = node.extras else { return };
     for (element, of) in OF_PRIMITIVES {
-        let is_wanted = name.is_none_or(|name| name == element);
-        let (Some(value), Some(model), true) = (extras.get(element), model::of(of), is_wanted)
+        let is_selected = name.is_none_or(|name| name == element);
+        let (Some(value), Some(model), true) = (extras.get(element), model::of(of), is_selected)
         else {
             continue;
         };
@@ -142,17 +142,17 @@ fn push<'a>(
     }
 }
 
-/// Returns the path from `root` to the node `wanted`.
+/// Returns the path from `root` to the node `requested`.
 pub(super) fn locate(
     root: &Node<'_>,
-    wanted: &Node<'_>,
+    requested: &Node<'_>,
     is_short: bool,
     work: &Work,
 ) -> Option<String> {
-    if std::ptr::eq(root.value, wanted.value) {
+    if std::ptr::eq(root.value, requested.value) {
         return Some(root.of.to_owned());
     }
-    let target = if wanted.value.is_null() { wanted.extras? } else { wanted.value };
+    let target = if requested.value.is_null() { requested.extras? } else { requested.value };
     let mut path = root.of.to_owned();
     let search = Search { target, is_short, work };
     search.find(root, &mut path).then_some(path)

@@ -44,20 +44,20 @@ pub(super) fn take(root: &mut Value, places: &[Place]) -> Result<Value, PatchFau
     .ok_or(PatchFault::NotFound)
 }
 
-/// Returns the path of `wanted` within `root`, comparing by memory address.
-pub(super) fn find(root: &Value, wanted: &Value) -> Option<Vec<Place>> {
-    let mut places = search(root, wanted)?;
+/// Returns the path of `target` within `root`, comparing by memory address.
+pub(super) fn find(root: &Value, target: &Value) -> Option<Vec<Place>> {
+    let mut places = search(root, target)?;
     places.reverse();
     Some(places)
 }
 
-/// Returns the path to `wanted` in reverse order, from the value up to the root.
-fn search(value: &Value, wanted: &Value) -> Option<Vec<Place>> {
-    if std::ptr::eq(value, wanted) {
+/// Returns the path to `target` in reverse order, from the value up to the root.
+fn search(value: &Value, target: &Value) -> Option<Vec<Place>> {
+    if std::ptr::eq(value, target) {
         return Some(Vec::new());
     }
     let within = |place: &dyn Fn() -> Place, value: &Value| {
-        let mut places = search(value, wanted)?;
+        let mut places = search(value, target)?;
         places.push(place());
         Some(places)
     };

@@ -170,9 +170,9 @@ impl Condition {
     /// `None` if the resource type is never in that compartment.
     #[must_use]
     pub fn in_compartment(of: &str, id: &str, resource_type: &str) -> Option<Self> {
-        let own = |code: &str, wanted: QueryValue| {
+        let own = |code: &str, requested: QueryValue| {
             let parameter = parameter(resource_type, code)?;
-            let values = vec![wanted];
+            let values = vec![requested];
             Some(Self::Own(Criterion { parameter, modifier: Modifier::None, values }))
         };
         let whole = QueryValue::Token { system: None, code: Some(id.to_owned()) };
@@ -225,7 +225,7 @@ impl QueryValue {
 
 impl Criterion {
     fn replace_codes<E>(&mut self, codes: &mut CodeExpander<'_, E>) -> Result<(), E> {
-        let is_asked = match self.modifier {
+        let is_requested = match self.modifier {
             Modifier::In | Modifier::NotIn => true,
             Modifier::Above | Modifier::Below => self.parameter.kind == SearchKind::Token,
             Modifier::None
@@ -240,9 +240,9 @@ impl Criterion {
             | Modifier::Ends
             | Modifier::Ordered(_) => false,
         };
-        for wanted in self.values.iter_mut().filter(|_| is_asked) {
-            if !matches!(wanted, QueryValue::Codes(_)) && !wanted.is_media_type() {
-                *wanted = QueryValue::Codes(codes(&self.modifier, wanted)?);
+        for requested in self.values.iter_mut().filter(|_| is_requested) {
+            if !matches!(requested, QueryValue::Codes(_)) && !requested.is_media_type() {
+                *requested = QueryValue::Codes(codes(&self.modifier, requested)?);
             }
         }
         Ok(())

@@ -9,8 +9,8 @@ use super::value::SearchValue;
 const EARTH_KILOMETRES: f64 = 6_371.0;
 
 /// Returns whether a location is within the distance given in `near`.
-pub(super) fn is_near(asked: &[QueryValue], stated: &[Vec<SearchValue>]) -> bool {
-    let asked = asked.iter().filter_map(|part| {
+pub(super) fn is_near(requested: &[QueryValue], stated: &[Vec<SearchValue>]) -> bool {
+    let requested = requested.iter().filter_map(|part| {
         let QueryValue::Number(_, number) = part else { return None };
         number.stated.to_f64()
     });
@@ -18,9 +18,9 @@ pub(super) fn is_near(asked: &[QueryValue], stated: &[Vec<SearchValue>]) -> bool
         let SearchValue::Number(number) = part else { return None };
         number.stated.to_f64()
     });
-    let (asked, stated): (Vec<f64>, Vec<f64>) = (asked.collect(), stated.collect());
+    let (requested, stated): (Vec<f64>, Vec<f64>) = (requested.collect(), stated.collect());
     let ([latitude, longitude, within], [other_latitude, other_longitude]) =
-        (&asked[..], &stated[..])
+        (&requested[..], &stated[..])
     else {
         return false;
     };

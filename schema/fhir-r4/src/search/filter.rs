@@ -254,7 +254,7 @@ impl Test<'_> {
             return Err(reader.problem(ProblemKind::Modifier, reason));
         };
         let elements = elements_of(about.first().copied().unwrap_or("Basic"), parameter.code);
-        let asked = QueryValueParser {
+        let parser = QueryValueParser {
             name: reader.name,
             kind: parameter.kind,
             modifier: &modifier,
@@ -266,10 +266,10 @@ impl Test<'_> {
         // value.
         let is_text = parameter.kind == SearchKind::String;
         let value = if is_text { self.value.replace('\\', r"\\") } else { self.value.clone() };
-        let value = match (asked.value(&value)?, prefix) {
-            (QueryValue::Date(_, asked), Some(prefix)) => QueryValue::Date(prefix, asked),
-            (QueryValue::Number(_, asked), Some(prefix)) => QueryValue::Number(prefix, asked),
-            (QueryValue::Quantity(_, asked), Some(prefix)) => QueryValue::Quantity(prefix, asked),
+        let value = match (parser.value(&value)?, prefix) {
+            (QueryValue::Date(_, parser), Some(prefix)) => QueryValue::Date(prefix, parser),
+            (QueryValue::Number(_, parser), Some(prefix)) => QueryValue::Number(prefix, parser),
+            (QueryValue::Quantity(_, parser), Some(prefix)) => QueryValue::Quantity(prefix, parser),
             (other, _) => other,
         };
         Ok(Condition::Own(Criterion { parameter, modifier, values: vec![value] }))

@@ -135,10 +135,10 @@ impl IndexedResource {
 fn without_tags(narrative: &str) -> String {
     let mut text = String::with_capacity(narrative.len());
     for (index, part) in narrative.split('<').enumerate() {
-        let shown =
+        let visible =
             if index == 0 { part } else { part.split_once('>').map_or("", |(_, text)| text) };
         text.push(' ');
-        text.push_str(shown);
+        text.push_str(visible);
     }
     let entities = [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&amp;", "&")];
     entities.iter().fold(text, |text, (entity, letter)| text.replace(entity, letter))

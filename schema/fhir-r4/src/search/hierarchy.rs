@@ -58,9 +58,9 @@ pub(super) fn above(
 ) -> Read<Condition> {
     let (of, whole) = parent_parameter(reader, reference)?;
     let id = |value: &QueryValue| {
-        let QueryValue::Reference(asked) = value else { return None };
-        let code = Some(asked.id.clone());
-        asked.url.is_empty().then_some(QueryValue::Token { system: None, code })
+        let QueryValue::Reference(requested) = value else { return None };
+        let code = Some(requested.id.clone());
+        requested.url.is_empty().then_some(QueryValue::Token { system: None, code })
     };
     let ids: Option<Vec<QueryValue>> = values.iter().map(id).collect();
     let Some(ids) = ids else {

@@ -98,19 +98,19 @@ impl Criterion {
     }
 
     fn is_met_by(&self, value: &SearchValue) -> bool {
-        self.values.iter().any(|wanted| self.is_met(wanted, value))
+        self.values.iter().any(|expected| self.is_met(expected, value))
     }
 
-    fn is_met(&self, wanted: &QueryValue, value: &SearchValue) -> bool {
-        match (wanted, value) {
-            (QueryValue::Date(prefix, asked), SearchValue::Date(stated)) => {
-                matches_period(*prefix, *asked, *stated)
+    fn is_met(&self, expected: &QueryValue, value: &SearchValue) -> bool {
+        match (expected, value) {
+            (QueryValue::Date(prefix, requested), SearchValue::Date(stated)) => {
+                matches_period(*prefix, *requested, *stated)
             }
-            (QueryValue::Number(prefix, asked), SearchValue::Number(stated)) => {
-                matches_number(*prefix, asked, stated)
+            (QueryValue::Number(prefix, requested), SearchValue::Number(stated)) => {
+                matches_number(*prefix, requested, stated)
             }
-            (QueryValue::Quantity(prefix, asked), SearchValue::Quantity(stated)) => {
-                is_in_unit(asked, stated) && matches_number(*prefix, asked, stated)
+            (QueryValue::Quantity(prefix, requested), SearchValue::Quantity(stated)) => {
+                is_in_unit(requested, stated) && matches_number(*prefix, requested, stated)
             }
             (QueryValue::String(text), SearchValue::String(stated)) => self.is_text(text, stated),
             (QueryValue::String(text), SearchValue::Token(token)) => {
@@ -128,51 +128,53 @@ impl Criterion {
                     |code: &Token| (&code.system, &code.code) == (&token.system, &token.code);
                 codes.iter().any(is_same)
             }
-            (QueryValue::Reference(asked), SearchValue::Reference(stated)) => {
-                self.is_reference(asked, stated)
+            (QueryValue::Reference(requested), SearchValue::Reference(stated)) => {
+                self.is_reference(requested, stated)
             }
-            (QueryValue::Uri(asked), SearchValue::Uri(stated)) => self.is_address(asked, stated),
-            (QueryValue::Composite(asked), SearchValue::Composite(stated))
+            (QueryValue::Uri(requested), SearchValue::Uri(stated)) => {
+                self.is_address(requested, stated)
+            }
+            (QueryValue::Composite(requested), SearchValue::Composite(stated))
                 if self.parameter.kind == SearchKind::Special =>
             {
-                is_near(asked, stated)
+                is_near(requested, stated)
             }
-            (QueryValue::Composite(asked), SearchValue::Composite(stated)) => {
-                let is_part = |(wanted, values): (&QueryValue, &Vec<SearchValue>)| {
-                    values.iter().any(|value| self.is_met(wanted, value))
+            (QueryValue::Composite(requested), SearchValue::Composite(stated)) => {
+                let is_part = |(expected, values): (&QueryValue, &Vec<SearchValue>)| {
+                    values.iter().any(|value| self.is_met(expected, value))
                 };
-                asked.len() == stated.len() && asked.iter().zip(stated).all(is_part)
+                requested.len() == stated.len() && requested.iter().zip(stated).all(is_part)
             }
             _ => false,
         }
     }
 
-    fn is_text(&self, asked: &str, stated: &str) -> bool {
+    fn is_text(&self, requested: &str, stated: &str) -> bool {
         if self.modifier == Modifier::Exact {
-            return asked == stated;
+            return requested == stated;
         }
-        let (asked, plain) = (normalise_search_text(asked), normalise_search_text(stated));
+        let (requested, plain) = (normalise_search_text(requested), normalise_search_text(stated));
         // A search value that is empty after normalisation matches nothing.
-        if asked.is_empty() {
+        if requested.is_empty() {
             return false;
         }
         if self.modifier == Modifier::Contains {
-            return plain.contains(&asked);
+            return plain.contains(&requested);
         }
         if self.modifier == Modifier::Ends {
-            return plain.ends_with(&asked);
+            return plain.ends_with(&requested);
         }
         if let Modifier::Ordered(prefix) = self.modifier {
-            return is_ordered(prefix, plain.cmp(&asked));
+            return is_ordered(prefix, plain.cmp(&requested));
         }
         let is_any_word = self.modifier == Modifier::Text || is_name(self.parameter);
-        plain.starts_with(&asked) || is_any_word && begins_a_word(&plain, &asked)
+        plain.starts_with(&requested) || is_any_word && begins_a_word(&plain, &requested)
     }
 
-    fn is_address(&self, asked: &str, stated: &str) -> bool {
-        let is_below = self.modifier == Modifier::Below && stated.starts_with(asked);
-        let is_above = self.modifier == Modifier::Above && asked.starts_with(stated);
-        is_below || is_above || asked == stated
+    fn is_address(&self, requested: &str, stated: &str) -> bool {
+        let is_below = self.modifier == Modifier::Below && stated.starts_with(requested);
+        let is_above = self.modifier == Modifier::Above && requested.starts_with(stated);
+        is_below || is_above || requested == stated
     }
 
     fn is_token(&self, system: Option<&str>, code: Option<&str>, token: &Token) -> bool {
@@ -188,18 +190,18 @@ impl Criterion {
         is_code && system.is_none_or(|system| system == token.system)
     }
 
-    fn is_reference(&self, asked: &ReferenceValue, stated: &ReferenceValue) -> bool {
+    fn is_reference(&self, requested: &ReferenceValue, stated: &ReferenceValue) -> bool {
         // With `:below`, version `1` matches `1.0` and `1.1`.
-        let is_version = asked.version.is_empty()
-            || asked.version == stated.version
-            || self.modifier == Modifier::Below && stated.version.starts_with(&asked.version);
-        let is_type = asked.resource_type.is_empty()
+        let is_version = requested.version.is_empty()
+            || requested.version == stated.version
+            || self.modifier == Modifier::Below && stated.version.starts_with(&requested.version);
+        let is_type = requested.resource_type.is_empty()
             || stated.resource_type.is_empty()
-            || asked.resource_type == stated.resource_type;
-        let is_same = if asked.url.is_empty() && stated.url.is_empty() {
-            is_type && !asked.id.is_empty() && asked.id == stated.id
+            || requested.resource_type == stated.resource_type;
+        let is_same = if requested.url.is_empty() && stated.url.is_empty() {
+            is_type && !requested.id.is_empty() && requested.id == stated.id
         } else {
-            asked.url == stated.url
+            requested.url == stated.url
         };
         is_version && is_same
     }
@@ -217,19 +219,19 @@ fn is_ordered(prefix: Prefix, stated: Ordering) -> bool {
     }
 }
 
-/// Returns whether any word of the normalised text starts with `asked`.
-fn begins_a_word(plain: &str, asked: &str) -> bool {
-    let mut found = plain.match_indices(asked);
-    !asked.is_empty()
+/// Returns whether any word of the normalised text starts with `requested`.
+fn begins_a_word(plain: &str, requested: &str) -> bool {
+    let mut found = plain.match_indices(requested);
+    !requested.is_empty()
         && found.any(|(at, _)| {
             plain.get(..at).is_some_and(|before| before.is_empty() || before.ends_with(' '))
         })
 }
 
 /// Applies a prefix to two time ranges, following the standard's prefix table.
-fn matches_period(prefix: Prefix, asked: Period, stated: Period) -> bool {
+fn matches_period(prefix: Prefix, requested: Period, stated: Period) -> bool {
     let (is_within, is_after, is_before) =
-        (asked.contains(stated), stated.end > asked.end, stated.begin < asked.begin);
+        (requested.contains(stated), stated.end > requested.end, stated.begin < requested.begin);
     match prefix {
         Prefix::Equal => is_within,
         Prefix::NotEqual => !is_within,
@@ -237,21 +239,21 @@ fn matches_period(prefix: Prefix, asked: Period, stated: Period) -> bool {
         Prefix::Less => is_before,
         Prefix::GreaterOrEqual => is_within || is_after,
         Prefix::LessOrEqual => is_within || is_before,
-        Prefix::StartsAfter => stated.begin >= asked.end,
-        Prefix::EndsBefore => stated.end <= asked.begin,
-        Prefix::Approximately | Prefix::Overlaps => asked.overlaps(stated),
-        Prefix::Covers => stated.contains(asked),
+        Prefix::StartsAfter => stated.begin >= requested.end,
+        Prefix::EndsBefore => stated.end <= requested.begin,
+        Prefix::Approximately | Prefix::Overlaps => requested.overlaps(stated),
+        Prefix::Covers => stated.contains(requested),
     }
 }
 
 /// Applies a prefix to two numbers. With `gt`, `lt` and similar prefixes, the search value is exact
 /// and has no implicit range.
-fn matches_number(prefix: Prefix, asked: &QuantityValue, stated: &QuantityValue) -> bool {
-    let exact = asked.stated;
+fn matches_number(prefix: Prefix, requested: &QuantityValue, stated: &QuantityValue) -> bool {
+    let exact = requested.stated;
     // The search value's upper bound is exclusive, but a stored range may end exactly there.
     let is_point = stated.low == stated.high;
-    let is_within = asked.low <= stated.low
-        && (stated.high < asked.high || !is_point && stated.high == asked.high);
+    let is_within = requested.low <= stated.low
+        && (stated.high < requested.high || !is_point && stated.high == requested.high);
     match prefix {
         Prefix::Equal => is_within,
         Prefix::NotEqual => !is_within,
@@ -267,11 +269,11 @@ fn matches_number(prefix: Prefix, asked: &QuantityValue, stated: &QuantityValue)
             let open = if is_point { half } else { Decimal::ZERO };
             stated.low.saturating_sub(open) <= exact && exact <= stated.high.saturating_add(open)
         }
-        Prefix::Overlaps => stated.low <= asked.high && asked.low <= stated.high,
+        Prefix::Overlaps => stated.low <= requested.high && requested.low <= stated.high,
         Prefix::Approximately => {
             let near = exact.abs().checked_div(Decimal::TEN).unwrap_or_default();
-            let low = exact.saturating_sub(near).min(asked.low);
-            let high = exact.saturating_add(near).max(asked.high);
+            let low = exact.saturating_sub(near).min(requested.low);
+            let high = exact.saturating_add(near).max(requested.high);
             stated.low <= high && low <= stated.high
         }
     }
@@ -279,9 +281,9 @@ fn matches_number(prefix: Prefix, asked: &QuantityValue, stated: &QuantityValue)
 
 /// Returns whether the units match. If the query has no system, its code may also match the unit's
 /// display text.
-fn is_in_unit(asked: &QuantityValue, stated: &QuantityValue) -> bool {
-    let is_code = asked.code.is_empty()
-        || asked.code == stated.code
-        || asked.system.is_empty() && asked.code == stated.unit;
-    is_code && (asked.system.is_empty() || asked.system == stated.system)
+fn is_in_unit(requested: &QuantityValue, stated: &QuantityValue) -> bool {
+    let is_code = requested.code.is_empty()
+        || requested.code == stated.code
+        || requested.system.is_empty() && requested.code == stated.unit;
+    is_code && (requested.system.is_empty() || requested.system == stated.system)
 }

@@ -79,8 +79,8 @@ pub(super) fn system_name(system: &str) -> String {
 pub(super) fn contact(text: &str) -> String {
     let is_number =
         text.chars().all(|letter| letter.is_ascii_digit() || " ()-./+".contains(letter));
-    let is_shown = |letter: &char| !is_number || letter.is_ascii_digit() || *letter == '+';
-    text.trim().chars().filter(is_shown).flat_map(char::to_lowercase).collect()
+    let is_significant = |letter: &char| !is_number || letter.is_ascii_digit() || *letter == '+';
+    text.trim().chars().filter(is_significant).flat_map(char::to_lowercase).collect()
 }
 
 #[cfg(test)]

@@ -418,7 +418,7 @@ mod tests {
             ),
         ];
         for (of, text, kind, words) in cases {
-            let Err(problem) = read(of, text) else { panic!("{text} is taken") };
+            let Err(problem) = read(of, text) else { panic!("{text} was accepted") };
             assert_eq!(problem.kind, kind, "{text}: {problem}");
             assert!(problem.reason.contains(words), "{text}: {problem}");
         }
@@ -463,19 +463,22 @@ mod tests {
 
     #[test]
     fn multi_type_searches_allow_only_shared_parameters() {
-        let ask = |query: &str| Query::parse(None, &pairs(query), Handling::Strict);
+        let parse_strict = |query: &str| Query::parse(None, &pairs(query), Handling::Strict);
         assert_eq!(
-            ask("_type=Observation,Condition&code=x").unwrap().types,
+            parse_strict("_type=Observation,Condition&code=x").unwrap().types,
             ["Observation", "Condition"]
         );
-        assert!(ask("_lastUpdated=gt2026&_text=bone").unwrap().types.is_empty());
-        assert_eq!(ask("code=x").unwrap_err().kind, ProblemKind::Unknown);
-        assert_eq!(ask("_type=Observation,Patient&code=x").unwrap_err().kind, ProblemKind::Unknown);
-        // On Encounter, `code` is an alias for `type`, which Observation does not have.
+        assert!(parse_strict("_lastUpdated=gt2026&_text=bone").unwrap().types.is_empty());
+        assert_eq!(parse_strict("code=x").unwrap_err().kind, ProblemKind::Unknown);
         assert_eq!(
-            ask("_type=Encounter,Observation&code=x").unwrap_err().kind,
+            parse_strict("_type=Observation,Patient&code=x").unwrap_err().kind,
             ProblemKind::Unknown
         );
-        assert_eq!(ask("_type=Nothing").unwrap_err().kind, ProblemKind::Value);
+        // On Encounter, `code` is an alias for `type`, which Observation does not have.
+        assert_eq!(
+            parse_strict("_type=Encounter,Observation&code=x").unwrap_err().kind,
+            ProblemKind::Unknown
+        );
+        assert_eq!(parse_strict("_type=Nothing").unwrap_err().kind, ProblemKind::Value);
     }
 }

@@ -22,8 +22,8 @@ impl Query {
     pub fn bind_context(mut self, now_micros: i64, base: &str) -> Self {
         for condition in &mut self.conditions {
             condition.visit(&mut |criterion| {
-                for wanted in &mut criterion.values {
-                    wanted.bind_value(now_micros, base);
+                for requested in &mut criterion.values {
+                    requested.bind_value(now_micros, base);
                 }
                 if criterion.parameter.code == "age" {
                     criterion.convert_age_to_birthdate(now_micros);
@@ -74,14 +74,14 @@ impl Criterion {
         self.parameter = birthdate;
         // An invalid age matches no patient.
         self.values =
-            self.values.iter().filter_map(|wanted| birthdate_range(wanted, today)).collect();
+            self.values.iter().filter_map(|requested| birthdate_range(requested, today)).collect();
     }
 }
 
 /// Converts an age to the matching range of birth dates. Comparison prefixes are reversed, because
 /// a greater age means an earlier birth.
-fn birthdate_range(wanted: &QueryValue, today: NaiveDate) -> Option<QueryValue> {
-    let QueryValue::Number(prefix, age) = wanted else { return None };
+fn birthdate_range(requested: &QueryValue, today: NaiveDate) -> Option<QueryValue> {
+    let QueryValue::Number(prefix, age) = requested else { return None };
     let near =
         if *prefix == Prefix::Approximately { age.stated / Decimal::TEN } else { Decimal::ZERO };
     let years = |age: Decimal| age.floor().to_u32().filter(|years| *years <= YEARS_MAX);

@@ -29,26 +29,27 @@ fn finds(resources: &[IndexedResource], query: &Query, resource: &IndexedResourc
                 (&one.resource_type, &one.id) == (&to.resource_type, &to.id)
             })
         };
-        let mut ask =
+        let mut resolve =
             |condition: &Condition, of: &IndexedResource| elsewhere(resources, condition, of);
         match condition {
             Condition::Chain(target) => resources.iter().any(|other| {
                 target.types.contains(&&*other.resource_type)
                     && leads(of, target.reference.code, other)
-                    && target.condition.holds(other, &mut ask)
+                    && target.condition.holds(other, &mut resolve)
             }),
             Condition::Has(target) => resources.iter().any(|other| {
                 target.types.contains(&&*other.resource_type)
                     && leads(other, target.reference.code, of)
-                    && target.condition.holds(other, &mut ask)
+                    && target.condition.holds(other, &mut resolve)
             }),
             Condition::Own(_) | Condition::All(_) | Condition::Any(_) | Condition::Not(_) => {
-                unreachable!("it is about the resource itself")
+                unreachable!("the condition applies to the resource itself")
             }
         }
     }
-    let mut ask = |condition: &Condition, of: &IndexedResource| elsewhere(resources, condition, of);
-    query.conditions.iter().all(|condition| condition.holds(resource, &mut ask))
+    let mut resolve =
+        |condition: &Condition, of: &IndexedResource| elsewhere(resources, condition, of);
+    query.conditions.iter().all(|condition| condition.holds(resource, &mut resolve))
 }
 
 /// Asserts that the `found` queries match the resource and the `not_found` queries do not.
@@ -378,18 +379,18 @@ fn code_modifiers_are_expanded_by_the_terminology() {
             code: "93870000".to_owned(),
             ..Token::default()
         };
-        let mut asked = 0;
+        let mut lookups = 0;
         for condition in &mut query.conditions {
-            let mut codes = |_: &Modifier, wanted: &QueryValue| {
-                asked += 1;
-                let is_known = matches!(wanted, QueryValue::Uri(set) if set == "http://liver")
-                    || matches!(wanted, QueryValue::Token { code: Some(code), .. } if code ==
+            let mut codes = |_: &Modifier, requested: &QueryValue| {
+                lookups += 1;
+                let is_known = matches!(requested, QueryValue::Uri(set) if set == "http://liver")
+                    || matches!(requested, QueryValue::Token { code: Some(code), .. } if code ==
                         "12685");
                 if is_known { Ok(vec![code.clone()]) } else { Err("nobody knows it") }
             };
             condition.replace_codes(&mut codes).unwrap();
         }
-        assert_eq!(asked, 1, "{text}");
+        assert_eq!(lookups, 1, "{text}");
         finds(&[], &query, &condition)
     };
     assert!(finds("code:in=http://liver") && !finds("code:not-in=http://liver"));
@@ -480,8 +481,8 @@ fn a_query_is_bound_to_the_current_time_and_base_url() {
 #[test]
 fn search_values_never_appear_in_errors_or_debug_output() {
     let query = read("Patient", "name=Windsor&identifier=77").unwrap();
-    let shown = format!("{:?}", query.conditions);
-    assert!(!shown.contains("Windsor") && !shown.contains("77"), "{shown}");
+    let debug_text = format!("{:?}", query.conditions);
+    assert!(!debug_text.contains("Windsor") && !debug_text.contains("77"), "{debug_text}");
     assert!(!format!("{query:?}").contains("Windsor"));
     let problem = read("Patient", "identifier=77|8|9").unwrap_err().to_string();
     assert!(!problem.contains("77"), "{problem}");

@@ -215,7 +215,7 @@ impl<'a> Reader<'a> {
             return Err(self.problem(ProblemKind::NotSupported, reason));
         }
         let elements = elements_of(about.first().copied().unwrap_or("Basic"), parameter.code);
-        let asked = QueryValueParser {
+        let parser = QueryValueParser {
             name: self.name,
             kind: parameter.kind,
             modifier: &Modifier::None,
@@ -232,8 +232,8 @@ impl<'a> Reader<'a> {
             let modifier = Modifier::Missing(is_missing);
             return Ok(Condition::Own(Criterion { parameter, modifier, values: Vec::new() }));
         }
-        if let Some(of) = asked.target(word).filter(|_| parameter.kind == SearchKind::Reference) {
-            let values = QueryValueParser { targets: &[of], ..asked }.values(value)?;
+        if let Some(of) = parser.target(word).filter(|_| parameter.kind == SearchKind::Reference) {
+            let values = QueryValueParser { targets: &[of], ..parser }.values(value)?;
             return Ok(Condition::Own(Criterion { parameter, modifier: Modifier::None, values }));
         }
         let Some(modifier) = modifier(word, parameter.kind, &elements) else {
@@ -241,7 +241,7 @@ impl<'a> Reader<'a> {
             let reason = format!("{word} is not a modifier of {code}: allowed {allowed}");
             return Err(self.problem(ProblemKind::Modifier, reason));
         };
-        let values = QueryValueParser { modifier: &modifier, ..asked }.values(value)?;
+        let values = QueryValueParser { modifier: &modifier, ..parser }.values(value)?;
         let is_address = elements.iter().any(|of| *of == "canonical" || *of == "uri");
         if parameter.kind == SearchKind::Reference && !is_address {
             if modifier == Modifier::Below {

@@ -69,12 +69,12 @@ pub(super) fn expand(
 ) -> Result<Value, TerminologyError> {
     let resolver = resolver(terms, arguments)?;
     let set = requested_value_set(&resolver, arguments)?;
-    let wanted = ExpansionOptions::new(arguments)?;
+    let target = ExpansionOptions::new(arguments)?;
     let mut members = set.members()?;
-    members.retain(|member| wanted.has(member));
+    members.retain(|member| target.has(member));
     let total = members.len();
     let (offset, count) = (arguments.number("offset")?, arguments.number("count")?);
-    let is_flat = arguments.flag("excludeNested")? != Some(false) || wanted.is_selectable;
+    let is_flat = arguments.flag("excludeNested")? != Some(false) || target.is_selectable;
     if is_flat || count == Some(0) {
         members.drain(..offset.unwrap_or_default().min(total));
         members.truncate(count.unwrap_or(usize::MAX));
@@ -86,7 +86,7 @@ pub(super) fn expand(
         );
         return Err(TerminologyError::too_costly(details));
     }
-    let entry = |member: &Member<'_>| wanted.entry(member);
+    let entry = |member: &Member<'_>| target.entry(member);
     let contains =
         if is_flat { members.iter().map(entry).collect() } else { nest(&members, entry)? };
     let mut expansion = json!({"timestamp": timestamp, "total": total});
@@ -187,13 +187,13 @@ impl<'a> ExpansionOptions<'a> {
 
     /// Returns whether a designation has one of the requested uses or languages.
     fn has_designation(&self, designation: &Value) -> bool {
-        let is_asked = |asked: &&str| {
-            let (system, code) = asked.split_once('|').unwrap_or(("", asked));
+        let is_requested = |requested: &&str| {
+            let (system, code) = requested.split_once('|').unwrap_or(("", requested));
             let of = &designation["use"];
             designation["language"] == code && ["", "urn:ietf:bcp:47"].contains(&system)
                 || of["code"] == code && (system.is_empty() || of["system"] == system)
         };
-        self.designations.is_empty() || self.designations.iter().any(is_asked)
+        self.designations.is_empty() || self.designations.iter().any(is_requested)
     }
 }
 

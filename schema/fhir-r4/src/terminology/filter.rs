@@ -45,7 +45,7 @@ impl<'a> Filter<'a> {
         };
         let (property, operator, value) = (text("property")?, text("op")?, text("value")?);
         let list = || value.split(',').map(str::trim).collect();
-        let placed = |reach: fn(&Concepts<'a>, usize) -> BTreeSet<usize>, is_wanted| {
+        let placed = |reach: fn(&Concepts<'a>, usize) -> BTreeSet<usize>, is_selected| {
             let Some(concepts) = concepts else {
                 let details = format!("{system} has no hierarchy for the filter `{operator}`");
                 return Err(TerminologyError::not_supported(details));
@@ -54,7 +54,7 @@ impl<'a> Filter<'a> {
                 let details = "a filter refers to a code that is not in its code system";
                 TerminologyError::invalid(format!("{details}, {system}"))
             })?;
-            Ok(Test::Placed(reach(concepts, place), is_wanted))
+            Ok(Test::Placed(reach(concepts, place), is_selected))
         };
         let test = match operator {
             "=" => Test::Equals(value),
@@ -88,19 +88,22 @@ impl<'a> Filter<'a> {
 
     /// Returns whether a concept matches the filter.
     pub(super) fn matches_concept(&self, concepts: &Concepts<'_>, place: usize) -> bool {
-        if let (Test::Placed(places, is_wanted), "code" | "concept") = (&self.test, self.property) {
-            return places.contains(&place) == *is_wanted;
+        if let (Test::Placed(places, is_selected), "code" | "concept") = (&self.test, self.property)
+        {
+            return places.contains(&place) == *is_selected;
         }
         let values = concepts.property(place, self.property);
         let mut values = values.iter().map(AsRef::as_ref);
         match &self.test {
-            Test::Equals(wanted) => values.any(|value| value == *wanted),
-            Test::Listed(list, is_wanted) => values.any(|value| list.contains(value)) == *is_wanted,
+            Test::Equals(requested) => values.any(|value| value == *requested),
+            Test::Listed(list, is_selected) => {
+                values.any(|value| list.contains(value)) == *is_selected
+            }
             Test::Matches(pattern) => values.any(|value| pattern.is_match(value)),
-            Test::Exists(is_wanted) => values.next().is_some() == *is_wanted,
-            Test::Placed(places, is_wanted) => {
+            Test::Exists(is_selected) => values.next().is_some() == *is_selected,
+            Test::Placed(places, is_selected) => {
                 let is_placed = |value| concepts.find(value).is_some_and(|at| places.contains(&at));
-                values.any(is_placed) == *is_wanted
+                values.any(is_placed) == *is_selected
             }
         }
     }
@@ -116,9 +119,11 @@ impl<'a> Filter<'a> {
     ) -> Result<bool, TerminologyError> {
         let is_code = matches!(self.property, "code" | "concept");
         let found = match &self.test {
-            Test::Equals(wanted) if !is_code => grammar.has_property(code, self.property, wanted),
-            Test::Equals(wanted) if is_code => Some(code == *wanted),
-            Test::Listed(list, is_wanted) if is_code => Some(list.contains(code) == *is_wanted),
+            Test::Equals(requested) if !is_code => {
+                grammar.has_property(code, self.property, requested)
+            }
+            Test::Equals(requested) if is_code => Some(code == *requested),
+            Test::Listed(list, is_selected) if is_code => Some(list.contains(code) == *is_selected),
             Test::Matches(pattern) if is_code => Some(pattern.is_match(code)),
             Test::Equals(_)
             | Test::Listed(..)

@@ -10,7 +10,7 @@ use super::members::Member;
 /// The requested languages, most preferred first.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Languages<'a> {
-    wanted: Vec<&'a str>,
+    requested: Vec<&'a str>,
     /// Whether to omit the display instead of falling back to another language.
     is_strict: bool,
 }
@@ -26,7 +26,7 @@ impl<'a> Languages<'a> {
             match language.trim() {
                 "*" => languages.is_strict = is_unwanted,
                 "" => {}
-                language if !is_unwanted => languages.wanted.push(language),
+                language if !is_unwanted => languages.requested.push(language),
                 _ => {}
             }
         }
@@ -43,24 +43,24 @@ impl<'a> Languages<'a> {
         let usual = [member.listed, defined].into_iter().flatten();
         let usual = usual.filter_map(|one| one["display"].as_str()).next();
         let own = concepts.and_then(|concepts| concepts.system()["language"].as_str());
-        for wanted in &self.wanted {
-            if own.is_some_and(|own| is_matching_language(own, wanted)) && usual.is_some() {
+        for requested in &self.requested {
+            if own.is_some_and(|own| is_matching_language(own, requested)) && usual.is_some() {
                 return usual.map(Cow::from);
             }
             let named = [member.listed, defined].into_iter().flatten();
-            let mut named = named.filter_map(|one| designation(one, wanted));
+            let mut named = named.filter_map(|one| designation(one, requested));
             if let Some(found) = named.next() {
                 return Some(found.into());
             }
         }
         // A code system without a language is assumed to be in English, like the standard.
         let is_english = own.is_none() && self.wants("en");
-        let is_refused = self.is_strict && !self.wanted.is_empty() && !is_english;
+        let is_refused = self.is_strict && !self.requested.is_empty() && !is_english;
         usual.filter(|_| !is_refused).map(Cow::from)
     }
 
     fn wants(&self, language: &str) -> bool {
-        self.wanted.iter().any(|wanted| is_matching_language(wanted, language))
+        self.requested.iter().any(|requested| is_matching_language(requested, language))
     }
 
     /// Returns whether `text` is a display or designation of the member, ignoring case. If the
@@ -90,13 +90,13 @@ impl<'a> Languages<'a> {
 /// designation.
 fn designation<'a>(concept: &'a Value, language: &str) -> Option<&'a str> {
     let all = || concept["designation"].as_array().into_iter().flatten();
-    let is_wanted = |one: &&Value| {
+    let is_selected = |one: &&Value| {
         one["language"].as_str().is_some_and(|of| is_matching_language(of, language))
     };
     let is_name = |one: &&Value| {
         let of = one["use"]["code"].as_str();
         of.is_none_or(|of| ["display", "preferredForLanguage"].contains(&of))
     };
-    let found = all().filter(is_wanted).find(is_name).or_else(|| all().find(is_wanted));
+    let found = all().filter(is_selected).find(is_name).or_else(|| all().find(is_selected));
     found?["value"].as_str()
 }

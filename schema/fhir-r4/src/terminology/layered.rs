@@ -42,11 +42,11 @@ impl<'a> Layered<'a> {
 
     fn find(&self, of: &str, url: &str) -> Option<&Definition<'a>> {
         let (url, version) = url.split_once('|').unwrap_or((url, ""));
-        let is_wanted = |one: &&Definition<'_>| {
+        let is_selected = |one: &&Definition<'_>| {
             one.resource["resourceType"] == of
                 && (version.is_empty() || is_version(version, &one.resource["version"]))
         };
-        self.front.get(url)?.iter().find(is_wanted)
+        self.front.get(url)?.iter().find(is_selected)
     }
 }
 
@@ -84,14 +84,16 @@ impl Terminology for Layered<'_> {
     }
 }
 
-/// Returns whether a version matches `wanted`, in which `x` is a wildcard: `1.x` matches `1.0` and
-/// `1.1`.
-pub(super) fn is_version(wanted: &str, stated: &Value) -> bool {
+/// Returns whether a version matches `requested`, in which `x` is a wildcard: `1.x` matches `1.0`
+/// and `1.1`.
+pub(super) fn is_version(requested: &str, stated: &Value) -> bool {
     let Some(stated) = stated.as_str() else { return false };
-    let (wanted_pieces, pieces) = (wanted.split('.'), stated.split('.'));
-    wanted == stated
-        || (wanted_pieces.clone().count() == pieces.clone().count()
-            && wanted_pieces.zip(pieces).all(|(wanted, piece)| wanted == "x" || wanted == piece))
+    let (requested_parts, pieces) = (requested.split('.'), stated.split('.'));
+    requested == stated
+        || (requested_parts.clone().count() == pieces.clone().count()
+            && requested_parts
+                .zip(pieces)
+                .all(|(requested, piece)| requested == "x" || requested == piece))
 }
 
 /// Orders two resources by version, then by date, then by the time they were stored.

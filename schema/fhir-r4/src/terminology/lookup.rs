@@ -38,7 +38,7 @@ pub(super) fn lookup(
     let code =
         coding["code"].as_str().ok_or_else(|| TerminologyError::invalid("`coding` has no code"))?;
     let version = coding["version"].as_str().or(arguments.text("version")?);
-    let wanted = arguments.texts("property")?;
+    let requested = arguments.texts("property")?;
     let concepts = match concepts_of(terms, system, version) {
         Ok(concepts) => concepts,
         Err(missing) => return of_grammar(system, code).ok_or(missing),
@@ -55,19 +55,19 @@ pub(super) fn lookup(
     answer.extend(version.map(|version| json!({"name": "version", "valueString": version})));
     answer.push(json!({"name": "display", "valueString": display}));
     let definition = concepts.at(place).map_or(&Value::Null, |concept| concept.definition);
-    let is_wanted = |name: &str| {
+    let is_selected = |name: &str| {
         let is_all =
-            wanted.iter().all(|one| NAMED.contains(one)) && !wanted.contains(&"designation");
-        is_all || wanted.contains(&name) || wanted.contains(&"*")
+            requested.iter().all(|one| NAMED.contains(one)) && !requested.contains(&"designation");
+        is_all || requested.contains(&name) || requested.contains(&"*")
     };
     for one in definition["designation"].as_array().into_iter().flatten() {
         let language = one["language"].as_str().unwrap_or_default();
-        if is_wanted("designation") || wanted.contains(&format!("lang.{language}").as_str()) {
+        if is_selected("designation") || requested.contains(&format!("lang.{language}").as_str()) {
             answer.push(designation(one));
         }
     }
     let all = properties(&concepts, place, definition).into_iter();
-    answer.extend(all.filter(|(name, _)| is_wanted(name)).map(|(_, property)| property));
+    answer.extend(all.filter(|(name, _)| is_selected(name)).map(|(_, property)| property));
     Ok(parameters(answer))
 }
 

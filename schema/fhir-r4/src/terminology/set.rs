@@ -53,7 +53,7 @@ pub(super) struct CodeSet<'a> {
     /// Whether the set includes inactive concepts.
     pub(super) has_inactive: bool,
     /// Number of value sets consulted for one membership test, including this one.
-    asked: usize,
+    lookups: usize,
 }
 
 /// An `include` or `exclude`: the intersection of codes from a system with any imported value sets.
@@ -86,16 +86,16 @@ pub(super) struct List<'a> {
     pub(super) concepts: Vec<&'a Value>,
     /// An index that is built on the second lookup.
     by_code: OnceCell<BTreeMap<&'a str, &'a Value>>,
-    was_asked: Cell<bool>,
+    was_consulted: Cell<bool>,
 }
 
 impl<'a> List<'a> {
     fn new(concepts: Vec<&'a Value>) -> Self {
-        Self { concepts, by_code: OnceCell::new(), was_asked: Cell::new(false) }
+        Self { concepts, by_code: OnceCell::new(), was_consulted: Cell::new(false) }
     }
 
     pub(super) fn find(&self, code: &str) -> Option<&'a Value> {
-        if !self.was_asked.replace(true) {
+        if !self.was_consulted.replace(true) {
             return self.concepts.iter().find(|one| one["code"] == code).copied();
         }
         let concepts =
@@ -162,12 +162,12 @@ impl<'a> Resolver<'a> {
             }
         }
         let sets = includes.iter().chain(&excludes).flat_map(|part| &part.sets);
-        let asked = sets.fold(1_usize, |sum, set| sum.saturating_add(set.asked));
-        if asked > CONSULTED_SETS_MAX {
+        let lookups = sets.fold(1_usize, |sum, set| sum.saturating_add(set.lookups));
+        if lookups > CONSULTED_SETS_MAX {
             return Err(TerminologyError::too_costly("the value set is made of too many others"));
         }
         let has_inactive = compose["inactive"] != false;
-        Ok(CodeSet { definition, includes, excludes, has_inactive, asked })
+        Ok(CodeSet { definition, includes, excludes, has_inactive, lookups })
     }
 
     fn part(&self, part: &'a Value, of: &'a Value) -> Result<Part<'a>, TerminologyError> {

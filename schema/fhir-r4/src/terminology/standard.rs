@@ -136,8 +136,8 @@ fn find<'a>(table: &'a Table, url: &str) -> Option<&'a Line> {
     }
     let (url, version) = url.split_once('|').unwrap_or((url, ""));
     let found = table.get(url).or_else(|| table.get(current_canonical_url(url).as_ref()))?;
-    let is_wanted = ["", DRAFT_OF_R4].contains(&version) || found.parsed()["version"] == version;
-    is_wanted.then_some(found)
+    let is_selected = ["", DRAFT_OF_R4].contains(&version) || found.parsed()["version"] == version;
+    is_selected.then_some(found)
 }
 
 /// Maps a pre-R4 URL to the current one. The definitions from HL7 v2 and v3 moved in R4.

@@ -44,12 +44,12 @@ pub(super) fn translate(
     terms: &dyn Terminology,
     arguments: &Arguments,
 ) -> Result<Value, TerminologyError> {
-    let wanted = TranslationRequest::new(terms, arguments)?;
-    let maps = wanted.maps(arguments)?;
+    let requested = TranslationRequest::new(terms, arguments)?;
+    let maps = requested.maps(arguments)?;
     let mut matches = Vec::new();
     for coding in codings(arguments)? {
         for map in &maps {
-            matches.extend(wanted.translate(map, &coding, MAP_CHAIN_MAX)?);
+            matches.extend(requested.translate(map, &coding, MAP_CHAIN_MAX)?);
         }
     }
     if matches.len() > MATCHES_MAX {
@@ -164,10 +164,11 @@ impl<'a> TranslationRequest<'a> {
                 .ok_or_else(|| TerminologyError::not_found("concept map", &url));
         }
         let (from, to) = if self.is_reverse { ("target", "source") } else { ("source", "target") };
-        let is_of = |map: &Value, side: &str, wanted: Option<&str>| {
+        let is_of = |map: &Value, side: &str, requested: Option<&str>| {
             let stated =
                 ["Uri", "Canonical"].iter().find_map(|of| map[format!("{side}{of}")].as_str());
-            wanted.is_none_or(|wanted| stated.is_some_and(|stated| is_same(stated, wanted)))
+            requested
+                .is_none_or(|requested| stated.is_some_and(|stated| is_same(stated, requested)))
         };
         let mut maps = self.terms.concept_maps();
         maps.retain(|map| is_of(map, from, self.source) && is_of(map, to, self.target));
@@ -185,9 +186,9 @@ impl<'a> TranslationRequest<'a> {
             self.effort.spend(GROUP_STEPS + group["element"].as_array().map_or(0, Vec::len))?;
             let (source, target) = (&group["source"], &group["target"]);
             let (from, to) = if self.is_reverse { (target, source) } else { (source, target) };
-            let is_of = |system: &Value, wanted: Option<&str>| {
+            let is_of = |system: &Value, requested: Option<&str>| {
                 let stated = system.as_str();
-                stated.zip(wanted).is_none_or(|(stated, wanted)| is_same(stated, wanted))
+                stated.zip(requested).is_none_or(|(stated, requested)| is_same(stated, requested))
             };
             if !is_of(from, coding["system"].as_str()) || !is_of(to, self.target_system) {
                 continue;

@@ -164,8 +164,8 @@ impl<'a> Checks<'a> {
             return wrong("is abstract and must not be used in records".to_owned());
         }
         let version = member.concept.as_ref().and_then(|(concepts, _)| concepts.version());
-        if let (Some(version), Some(asked)) = (version, coding["version"].as_str())
-            && version != asked
+        if let (Some(version), Some(requested)) = (version, coding["version"].as_str())
+            && version != requested
         {
             let system = member.system;
             return wrong(format!(
@@ -294,10 +294,10 @@ fn combine_verdicts(
     let right = verdicts.iter().find(|one| one.is_right);
     let is_right = right.is_some() && !verdicts.iter().any(|one| one.is_no_code);
     let display = right.or(verdicts.first()).and_then(|one| one.display.clone());
-    let told = verdicts.iter().enumerate().filter(|(_, one)| !is_right || one.is_right);
-    let told =
-        told.filter_map(|(at, one)| Some(format!("{} {}", place(at), one.message.as_ref()?)));
-    let mut messages: Vec<String> = told.collect();
+    let reported = verdicts.iter().enumerate().filter(|(_, one)| !is_right || one.is_right);
+    let reported =
+        reported.filter_map(|(at, one)| Some(format!("{} {}", place(at), one.message.as_ref()?)));
+    let mut messages: Vec<String> = reported.collect();
     if codings.is_empty() {
         messages.push("the concept has no coding".to_owned());
     }

@@ -106,9 +106,9 @@ impl<'a> Walk<'a> {
         for url in stated.and_then(Value::as_array).into_iter().flatten() {
             let Some(url) = url.as_str() else { continue };
             let profile = definitions.structure(url);
-            let is_asked = |one: &&Value| one.get("url").and_then(Value::as_str) == Some(url);
+            let is_requested = |one: &&Value| one.get("url").and_then(Value::as_str) == Some(url);
             match profile {
-                Some(profile) if !self.options.profiles.iter().any(is_asked) => {
+                Some(profile) if !self.options.profiles.iter().any(is_requested) => {
                     self.profile(profile, &item, 0);
                 }
                 None if !url.starts_with(STRUCTURE_URL) => {
@@ -239,9 +239,9 @@ impl<'a> Walk<'a> {
         let below = format!(".{}", constraint.name);
         let least = constraint.count("min").unwrap_or_default();
         // A missing element that the standard itself requires has already been reported.
-        let is_said =
+        let is_specified =
             count == 0 && constraint.slice.is_none() && standard.is_some_and(|one| one.min > 0);
-        if count < least && !is_said {
+        if count < least && !is_specified {
             let words = format!("the profile requires at least {least}{of_slice}");
             self.add_for(parent, &below, IssueCode::Required, words);
         }

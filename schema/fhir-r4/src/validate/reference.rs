@@ -16,7 +16,7 @@ impl Walk<'_> {
         let stated = text("type").map(|of| of.strip_prefix(STRUCTURE_URL).unwrap_or(of));
         let target = text("reference").and_then(|address| self.target(address)).or(stated);
         let Some(target) = target else { return };
-        let is_allowed = |wanted: &&str| *wanted == target || *wanted == "Resource";
+        let is_allowed = |allowed: &&str| *allowed == target || *allowed == "Resource";
         if !form.targets.iter().any(is_allowed) && resource_types().contains(&target) {
             let words = format!("the reference target must be one of {}", form.targets.join(", "));
             self.add(Severity::Error, IssueCode::Value, words);

@@ -52,17 +52,17 @@ impl<'a> Discriminator<'a> {
         }
         match self.kind {
             "type" | "profile" => {
-                let wanted = at(slice, &steps).map(|one| types(one, options)).unwrap_or_default();
+                let expected = at(slice, &steps).map(|one| types(one, options)).unwrap_or_default();
                 let is_one = |item: &Item<'_>| {
                     let of = type_definition(item.type_name());
-                    of.is_some_and(|of| wanted.iter().any(|wanted| of.is_a(wanted)))
+                    of.is_some_and(|of| expected.iter().any(|expected| of.is_a(expected)))
                 };
                 // The name of a choice slice includes its type, as in `valueQuantity`.
                 let is_named = |item: &Item<'_>| {
                     let name = slice.slice.and_then(|name| name.strip_prefix(slice.name));
                     name.is_some_and(|name| name.eq_ignore_ascii_case(item.type_name()))
                 };
-                found.iter().any(|item| is_one(item) || wanted.is_empty() && is_named(item))
+                found.iter().any(|item| is_one(item) || expected.is_empty() && is_named(item))
             }
             "exists" => {
                 let stated = at(slice, &steps).and_then(|one| one.get("max"));

@@ -72,15 +72,16 @@ fn outcome(case: &Case, input: &Value) -> Result<Vec<String>, String> {
 /// Skipped tests, each with the reason.
 const LEFT_OUT: [(&str, &str); 2] = [
     // The specification uses this exact expression as an example, with the result 08:59:59.999.
-    ("HighBoundaryDateTimeMillisecond1", "takes an hour for the first minute of it"),
+    ("HighBoundaryDateTimeMillisecond1", "treats an hour as its first minute"),
     // `extensions_have_the_type_of_their_value` covers the same case with an input that has the
     // extension.
     ("testFHIRPathIsFunction8", "the input in JSON lacks the extension that it asks for"),
 ];
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn official_tests_pass() {
-    let Some(corpus) = super::corpus() else { return };
+    let corpus = super::corpus();
     let folder = corpus.join("fhirpath");
     let xml = fs::read_to_string(folder.join("tests-fhir-r4.xml")).unwrap();
     let read = |name: &str| -> Option<Value> {
@@ -95,11 +96,11 @@ fn official_tests_pass() {
     for case in cases(&xml) {
         let input = inputs.entry(case.input.clone()).or_insert_with(|| read(&case.input));
         let Some(input) = input else {
-            println!("skipped: {}, for want of {}", case.name, case.input);
+            println!("excluded: {}, because {} has no JSON edition", case.name, case.input);
             continue;
         };
         if let Some((name, reason)) = LEFT_OUT.iter().find(|(name, _)| *name == case.name) {
-            println!("left out: {name} {reason}");
+            println!("excluded: {name} {reason}");
             continue;
         }
         let found = outcome(&case, input);

@@ -1,7 +1,6 @@
 //! Integration tests of the crate. The official suites are used if `MEDULLA_CORPUS` is set.
 
-#![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod fhirpath;
 mod search;
@@ -16,14 +15,11 @@ use std::path::{Path, PathBuf};
 /// Where `cargo xtask gen` puts the official package, with all examples.
 const PACKAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/definitions/package");
 
-/// Returns the folder of the public test suites, if it is configured.
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let folder = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if folder.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    folder
+/// Returns the folder of the public test suites.
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root)
 }
 
 /// Returns the official examples from the package, or else from the corpus.
@@ -36,9 +32,9 @@ fn example_texts() -> Vec<String> {
                 texts.push(fs::read_to_string(path).unwrap());
             }
         }
-    } else if let Some(corpus) = corpus() {
+    } else {
         let packed =
-            fs::File::open(corpus.join("fhir-r4-examples/r4-spec-examples.tar.gz")).unwrap();
+            fs::File::open(corpus().join("fhir-r4-examples/r4-spec-examples.tar.gz")).unwrap();
         let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(packed));
         for entry in archive.entries().unwrap() {
             let mut text = String::new();

@@ -25,6 +25,7 @@ fn examples() -> BTreeMap<(String, String), IndexedResource> {
     texts.iter().filter_map(read).collect()
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn every_official_parameter_returns_the_examples_that_it_should() {
     let examples = examples();
@@ -56,7 +57,7 @@ fn every_official_parameter_returns_the_examples_that_it_should() {
             }
         }
     }
-    println!("compared {compared} answers over {} examples", examples.len());
+    println!("compared {compared} results over {} examples", examples.len());
     assert!(differences.is_empty(), "{}\n{}", differences.len(), differences.join("\n"));
 }
 

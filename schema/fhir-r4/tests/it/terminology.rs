@@ -15,13 +15,13 @@ const GENDERS: &str = "http://hl7.org/fhir/ValueSet/administrative-gender";
 const ACT_CODE: &str = "http://terminology.hl7.org/CodeSystem/v3-ActCode";
 const COLOURS: &str = "https://example.org/colours";
 
-fn ask(operation: Operation, query: &[(&str, &str)]) -> Result<Value, TerminologyError> {
+fn invoke(operation: Operation, query: &[(&str, &str)]) -> Result<Value, TerminologyError> {
     let query = query.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    ask_with(operation, Arguments::from_query(query))
+    invoke_with(operation, Arguments::from_query(query))
 }
 
 /// Runs an operation with the fixtures layered over the standard's definitions.
-fn ask_with(operation: Operation, arguments: Arguments) -> Result<Value, TerminologyError> {
+fn invoke_with(operation: Operation, arguments: Arguments) -> Result<Value, TerminologyError> {
     let own = definitions();
     operation.execute(&Layered::new(&own, &Standard), &arguments, "2026-12-24T12:00:00Z")
 }
@@ -71,7 +71,7 @@ fn expand(compose: Value, query: &[(&str, &str)]) -> Result<String, TerminologyE
     let query = query.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     let mut arguments = Arguments::from_query(query);
     arguments.add("valueSet", json!({"resourceType": "ValueSet", "compose": compose}));
-    let expanded = ask_with(Operation::Expand, arguments)?;
+    let expanded = invoke_with(Operation::Expand, arguments)?;
     Ok(codes(&expanded["expansion"]["contains"]))
 }
 
@@ -83,7 +83,7 @@ fn value<'a>(answer: &'a Value, name: &str) -> &'a Value {
 
 #[test]
 fn a_value_set_of_the_standard_expands() {
-    let expanded = ask(Operation::Expand, &[("url", GENDERS)]).unwrap();
+    let expanded = invoke(Operation::Expand, &[("url", GENDERS)]).unwrap();
     assert_eq!(
         (&expanded["resourceType"], &expanded["url"]),
         (&json!("ValueSet"), &json!(GENDERS))
@@ -92,13 +92,13 @@ fn a_value_set_of_the_standard_expands() {
     assert_eq!(expanded["expansion"]["contains"][0], first);
     assert_eq!(codes(&expanded["expansion"]["contains"]), "male female other unknown");
     let page =
-        ask(Operation::Expand, &[("url", GENDERS), ("offset", "1"), ("count", "2")]).unwrap();
+        invoke(Operation::Expand, &[("url", GENDERS), ("offset", "1"), ("count", "2")]).unwrap();
     assert_eq!(codes(&page["expansion"]["contains"]), "female other");
     assert_eq!(page["expansion"]["total"], 4);
-    let found = ask(Operation::Expand, &[("url", GENDERS), ("filter", "FEM")]).unwrap();
+    let found = invoke(Operation::Expand, &[("url", GENDERS), ("filter", "FEM")]).unwrap();
     assert_eq!(codes(&found["expansion"]["contains"]), "female");
     let context = "http://hl7.org/fhir/StructureDefinition/Patient#Patient.gender";
-    let bound = ask(Operation::Expand, &[("context", context)]).unwrap();
+    let bound = invoke(Operation::Expand, &[("context", context)]).unwrap();
     assert_eq!(bound["url"], GENDERS);
 }
 
@@ -151,7 +151,7 @@ fn value_sets_support_union_exclusion_and_imports() {
 #[test]
 fn expansion_errors_name_the_definition() {
     let refused = |url: &str| {
-        let refusal = ask(Operation::Expand, &[("url", url)]).unwrap_err();
+        let refusal = invoke(Operation::Expand, &[("url", url)]).unwrap_err();
         (refusal.kind, refusal.details)
     };
     let (kind, details) = refused("http://hl7.org/fhir/ValueSet/clinical-findings");
@@ -163,11 +163,11 @@ fn expansion_errors_name_the_definition() {
     );
     assert_eq!(refused("https://example.org/no-such-set").0, TerminologyErrorKind::NotFound);
     assert_eq!(refused("urn:set:a").0, TerminologyErrorKind::Invalid);
-    let unknown = ask(Operation::Expand, &[("url", GENDERS), ("colour", "red")]).unwrap_err();
+    let unknown = invoke(Operation::Expand, &[("url", GENDERS), ("colour", "red")]).unwrap_err();
     assert_eq!(unknown.kind, TerminologyErrorKind::NotSupported);
-    assert_eq!(ask(Operation::Expand, &[]).unwrap_err().kind, TerminologyErrorKind::Invalid);
+    assert_eq!(invoke(Operation::Expand, &[]).unwrap_err().kind, TerminologyErrorKind::Invalid);
     let twice = [("url", GENDERS), ("url", GENDERS)];
-    assert_eq!(ask(Operation::Expand, &twice).unwrap_err().kind, TerminologyErrorKind::Invalid);
+    assert_eq!(invoke(Operation::Expand, &twice).unwrap_err().kind, TerminologyErrorKind::Invalid);
     // A filter on a nonexistent code is rejected, because it would include or exclude the wrong
     // concepts.
     let filter = json!([{"property": "concept", "op": "is-a", "value": "no-colour"}]);
@@ -201,7 +201,7 @@ fn a_stored_expansion_replaces_a_missing_code_system() {
         json!({"resourceType": "ValueSet", "expansion": {"total": 1, "contains": contains},
             "compose": {"include": [{"system": "http://loinc.org", "filter": filter}]}}),
     );
-    let expanded = ask_with(Operation::Expand, arguments).unwrap();
+    let expanded = invoke_with(Operation::Expand, arguments).unwrap();
     assert_eq!(expanded["expansion"]["contains"], contains);
 }
 
@@ -212,7 +212,7 @@ fn displays_use_the_requested_language() {
     let compose = json!({"include": [include]});
     arguments.add("valueSet", json!({"resourceType": "ValueSet", "compose": compose}));
     arguments.add("includeDesignations", json!(true));
-    let expanded = ask_with(Operation::Expand, arguments).unwrap();
+    let expanded = invoke_with(Operation::Expand, arguments).unwrap();
     let contains = &expanded["expansion"]["contains"];
     assert_eq!((&contains[0]["display"], &contains[1]["display"]), (&json!("Rot"), &json!("Blue")));
     assert_eq!(contains[0]["designation"], json!([{"language": "de", "value": "Rot"}]));
@@ -222,7 +222,7 @@ fn displays_use_the_requested_language() {
 fn codes_are_validated_with_their_display() {
     let validate = |query: &[(&str, &str)]| {
         let query = [&[("url", GENDERS), ("system", GENDER)], query].concat();
-        let answer = ask(Operation::ValidateInValueSet, &query).unwrap();
+        let answer = invoke(Operation::ValidateInValueSet, &query).unwrap();
         (value(&answer, "result") == true, value(&answer, "display").clone())
     };
     assert_eq!(validate(&[("code", "male")]), (true, json!("Male")));
@@ -232,7 +232,7 @@ fn codes_are_validated_with_their_display() {
     let concept = |codings: Value| {
         let mut arguments = Arguments::from_query([("url".to_owned(), GENDERS.to_owned())]);
         arguments.add("codeableConcept", json!({"coding": codings}));
-        let answer = ask_with(Operation::ValidateInValueSet, arguments).unwrap();
+        let answer = invoke_with(Operation::ValidateInValueSet, arguments).unwrap();
         value(&answer, "result") == true
     };
     let male = json!({"system": GENDER, "code": "male"});
@@ -240,14 +240,15 @@ fn codes_are_validated_with_their_display() {
     assert!(!concept(json!([{"system": GENDER, "code": "m"}, male])));
     assert!(!concept(json!([{"code": "male"}])));
     assert!(!concept(json!([])));
-    let bare = ask(Operation::ValidateInValueSet, &[("url", GENDERS), ("code", "male")]).unwrap();
+    let bare =
+        invoke(Operation::ValidateInValueSet, &[("url", GENDERS), ("code", "male")]).unwrap();
     assert_eq!(value(&bare, "result"), true);
 }
 
 #[test]
 fn codes_are_validated_in_code_systems_and_grammars() {
     let validate = |url: &str, code: &str| {
-        let answer = ask(Operation::ValidateInCodeSystem, &[("url", url), ("code", code)])?;
+        let answer = invoke(Operation::ValidateInCodeSystem, &[("url", url), ("code", code)])?;
         Ok::<_, TerminologyError>(value(&answer, "result") == true)
     };
     assert_eq!(validate(GENDER, "male"), Ok(true));
@@ -261,7 +262,7 @@ fn codes_are_validated_in_code_systems_and_grammars() {
 #[test]
 fn lookup_returns_the_parents_and_children_of_a_code() {
     let query = [("system", COLOURS), ("code", "red"), ("displayLanguage", "de")];
-    let answer = ask(Operation::Lookup, &query).unwrap();
+    let answer = invoke(Operation::Lookup, &query).unwrap();
     let found = ["name", "version", "display"].map(|name| value(&answer, name).as_str().unwrap());
     assert_eq!(found, ["Colours", "2", "Rot"]);
     let part = |code: &str| {
@@ -273,7 +274,7 @@ fn lookup_returns_the_parents_and_children_of_a_code() {
         (part("parent"), part("child")),
         (vec![json!("warm")], vec!["crimson".into(), "brick".into()])
     );
-    let missing = ask(Operation::Lookup, &[("system", COLOURS), ("code", "no-colour")]);
+    let missing = invoke(Operation::Lookup, &[("system", COLOURS), ("code", "no-colour")]);
     assert_eq!(missing.unwrap_err().kind, TerminologyErrorKind::NotFound);
 }
 
@@ -281,7 +282,7 @@ fn lookup_returns_the_parents_and_children_of_a_code() {
 fn subsumes_compares_two_codes() {
     let compare = |one: &str, other: &str| {
         let query = [("system", ACT_CODE), ("codeA", one), ("codeB", other)];
-        value(&ask(Operation::Subsumes, &query).unwrap(), "outcome").clone()
+        value(&invoke(Operation::Subsumes, &query).unwrap(), "outcome").clone()
     };
     assert_eq!(compare("AMB", "AMB"), "equivalent");
     assert_eq!(compare("_ActEncounterCode", "AMB"), "subsumes");
@@ -293,7 +294,7 @@ fn subsumes_compares_two_codes() {
 fn codes_are_translated_both_ways() {
     // The example from the standard's page for this operation, which uses the old URL of the
     // target.
-    let answer = ask(
+    let answer = invoke(
         Operation::Translate,
         &[
             ("system", "http://hl7.org/fhir/composition-status"),
@@ -321,7 +322,7 @@ fn codes_are_translated_both_ways() {
         let mut arguments = Arguments::from_query(query);
         arguments.add("conceptMap", map.clone());
         arguments.add("reverse", is_reverse.into());
-        let answer = ask_with(Operation::Translate, arguments).unwrap();
+        let answer = invoke_with(Operation::Translate, arguments).unwrap();
         let found =
             answer["parameter"].as_array().unwrap().iter().find(|one| one["name"] == "match");
         let part = |at: usize, name: &str| found.map(|found| found["part"][at][name].clone());
@@ -357,31 +358,28 @@ fn search_can_list_set_members_ancestors_and_descendants() {
 
 /// The standard's example was generated from an older version of its code system. Our expansion may
 /// have additional codes, but must contain all of the example's in the same positions.
+#[schema_testing::requires(corpus)]
 #[test]
 fn the_official_expansion_is_part_of_ours() {
-    let Some(official) = official_example("valueset-example-inactive.json") else { return };
+    let official = official_example("valueset-example-inactive.json");
     let mut arguments = Arguments::from_query([("excludeNested".to_owned(), "false".to_owned())]);
     let mut definition = official.clone();
     definition.as_object_mut().unwrap().remove("expansion");
     arguments.add("valueSet", definition);
-    let ours = ask_with(Operation::Expand, arguments).unwrap();
+    let ours = invoke_with(Operation::Expand, arguments).unwrap();
     let (official, ours) = (&official["expansion"]["contains"], &ours["expansion"]["contains"]);
     assert_eq!(codes(official), "CRT EXPEC(GOL RSK) OPT");
     let ours = codes(ours);
     assert!(ours.starts_with("CRT(") && ours.ends_with(" EXPEC(GOL RSK) OPT"), "{ours}");
 }
 
-/// Returns an official example, if the corpus is available.
-fn official_example(name: &str) -> Option<Value> {
-    let Some(corpus) = std::env::var_os("MEDULLA_CORPUS") else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return None;
-    };
-    let path = std::path::Path::new(&corpus).join("fhir-r4-examples/r4-spec-examples.tar.gz");
+/// Returns an official example from the corpus.
+fn official_example(name: &str) -> Value {
+    let path = crate::corpus().join("fhir-r4-examples/r4-spec-examples.tar.gz");
     let mut archive = tar::Archive::new(GzDecoder::new(File::open(path).unwrap()));
     let mut entries = archive.entries().unwrap().map(Result::unwrap);
     let mut entry = entries.find(|entry| entry.path().unwrap().ends_with(name)).unwrap();
     let mut text = String::new();
     entry.read_to_string(&mut text).unwrap();
-    Some(serde_json::from_str(&text).unwrap())
+    serde_json::from_str(&text).unwrap()
 }

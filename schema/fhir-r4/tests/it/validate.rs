@@ -271,9 +271,10 @@ fn resources_in_a_bundle_meet_their_own_profiles() {
 
 /// Runs the official validator's cases that are valid, or whose errors need no terminology or other
 /// resources.
+#[schema_testing::requires(corpus)]
 #[test]
 fn official_cases_get_the_same_verdict() {
-    let Some(corpus) = super::corpus() else { return };
+    let corpus = super::corpus();
     let faulty = [
         "synthea.json",
         "mr-covid-m3.json",
@@ -295,7 +296,7 @@ fn official_cases_get_the_same_verdict() {
     let archive = fs::File::open(folder.join("validator-cases.tar.gz")).unwrap();
     let mut archive = tar::Archive::new(GzDecoder::new(archive));
     let options = Validation { now: DateTime::parse("2026-12-24"), ..Validation::default() };
-    let mut judged = 0;
+    let mut validated = 0;
     for entry in archive.entries().unwrap() {
         let mut entry = entry.unwrap();
         let name = entry.path().unwrap().file_name().unwrap().to_string_lossy().into_owned();
@@ -307,11 +308,11 @@ fn official_cases_get_the_same_verdict() {
         let found = errors(&resource, &options);
         if faulty.contains(&name.as_str()) {
             assert!(!found.is_empty(), "{name} has a fault");
-            judged += 1;
+            validated += 1;
         } else if is_right(&name) {
             assert_eq!(found, [""; 0], "{name}");
-            judged += 1;
+            validated += 1;
         }
     }
-    assert!(judged > 35, "{judged}");
+    assert!(validated > 35, "{validated}");
 }

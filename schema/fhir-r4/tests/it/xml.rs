@@ -3,6 +3,7 @@
 use schema_fhir_r4::xml::{XmlFault, from_xml, to_xml};
 use serde_json::{Value, json};
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn every_official_example_round_trips() {
     let (mut compared, mut differences) = (0, Vec::new());
@@ -88,7 +89,7 @@ fn decimals_keep_their_digits_and_narratives_their_elements() {
     let broken =
         json!({ "resourceType": "Basic", "text": { "status": "empty", "div": "<div>a<p></div>" } });
     let xml = to_xml(&broken, false).unwrap();
-    assert!(xml.contains("&lt;div&gt;a&lt;p&gt;"), "told as text: {xml}");
+    assert!(xml.contains("&lt;div&gt;a&lt;p&gt;"), "should be written as text: {xml}");
     from_xml(xml.as_bytes()).unwrap();
 }
 

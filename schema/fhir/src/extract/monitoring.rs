@@ -106,11 +106,11 @@ fn care_plan(plan: &mut MonitoringPlan, value: &Value, context: &ExtractContext)
         let is_over = ["on-hold", "completed", "cancelled", "stopped", "entered-in-error"]
             .contains(&text(detail, "status"));
         let is_measuring = matches!(text(detail, "kind"), "" | "ServiceRequest" | "Task");
-        let is_wanted = detail.get("doNotPerform") != Some(&Value::Bool(true));
+        let is_selected = detail.get("doNotPerform") != Some(&Value::Bool(true));
         if let Some(timing) = detail.get("scheduledTiming")
             && !is_over
             && is_measuring
-            && is_wanted
+            && is_selected
         {
             add_expected_results(plan, detail, timing, context)?;
         }
@@ -201,7 +201,7 @@ fn measure(system: &str, code: &str) -> Option<Measure> {
 /// Returns the measure for a free-text name without a code.
 fn measure_from_text(words: &str) -> Option<Measure> {
     let plain = words.trim().to_ascii_lowercase();
-    let by_habit = match plain.as_str() {
+    let by_convention = match plain.as_str() {
         "blood pressure" => Measure::SystolicPressure,
         "pulse" => Measure::HeartRate,
         "weight" => Measure::BodyWeight,
@@ -213,7 +213,7 @@ fn measure_from_text(words: &str) -> Option<Measure> {
             return Measure::ALL.iter().copied().find(|measure| measure.label() == label);
         }
     };
-    Some(by_habit)
+    Some(by_convention)
 }
 
 /// Maps a questionnaire panel that Medulla scores to the code of its score, which is the expected

@@ -211,8 +211,8 @@ fn details(part: &Value, value: &ObservationValue) -> ResultDetails {
     let list = |name: &str| part.get(name).and_then(Value::as_array).into_iter().flatten();
     let flags = list("interpretation").flat_map(concept_codes).map(|code| code.code);
     // If there are reference ranges for several populations, all are kept.
-    let usual = list("referenceRange").filter(|range| is_normal_range(range));
-    let ranges: Vec<String> = usual.map(|range| reference_range(range, part)).collect();
+    let normal_ranges = list("referenceRange").filter(|range| is_normal_range(range));
+    let ranges: Vec<String> = normal_ranges.map(|range| reference_range(range, part)).collect();
     let notes: Vec<&str> = list("note").map(|note| text(note, "text")).collect();
     ResultDetails {
         bound,
@@ -342,8 +342,8 @@ fn number(
     range: &str,
     issues: &mut Vec<ErrorCode>,
 ) -> Option<(Measure, Decimal)> {
-    let said = part.get("valueQuantity").map(|quantity| text(quantity, "unit"));
-    let units = [quantity.unit.as_str(), said.unwrap_or_default()];
+    let unit_text = part.get("valueQuantity").map(|quantity| text(quantity, "unit"));
+    let units = [quantity.unit.as_str(), unit_text.unwrap_or_default()];
     let stated = units.iter().filter(|unit| !unit.is_empty()).count();
     let clues = UnitClues {
         units: &units[..stated],

@@ -121,9 +121,9 @@ pub(super) fn patient(table: &FactPaths, value: &Value) -> Option<Reference> {
     reference(&table.patient, value, "Patient")
 }
 
-/// Returns the first reference to the type `wanted`, or else the first reference without a type.
+/// Returns the first reference to the type `requested`, or else the first reference without a type.
 /// The reference is converted to the form under which its target is stored locally.
-pub(super) fn reference(paths: &[&str], value: &Value, wanted: &str) -> Option<Reference> {
+pub(super) fn reference(paths: &[&str], value: &Value, requested: &str) -> Option<Reference> {
     let all: Vec<Reference> =
         paths.iter().flat_map(|path| at(value, path)).filter_map(Reference::from_value).collect();
     let open = |reference: &Reference| match reference {
@@ -135,7 +135,7 @@ pub(super) fn reference(paths: &[&str], value: &Value, wanted: &str) -> Option<R
         | Reference::Contained(_)
         | Reference::Other(_) => false,
     };
-    let exact = all.iter().find(|reference| reference.resource_type() == Some(wanted));
+    let exact = all.iter().find(|reference| reference.resource_type() == Some(requested));
     let found = exact.or_else(|| all.iter().find(|reference| open(reference)));
     found.cloned().map(Reference::into_local_reference)
 }

@@ -74,7 +74,7 @@ fn list<'a>(value: &'a Value, name: &str) -> &'a [Value] {
 /// Returns the entry whose `use` comes first in `uses`. Entries marked `old` are skipped.
 fn preferred<'a>(patient: &'a Value, name: &str, uses: &[&str]) -> Option<&'a Value> {
     let entries = list(patient, name);
-    uses.iter().find_map(|wanted| entries.iter().find(|entry| text(entry, "use") == *wanted))
+    uses.iter().find_map(|requested| entries.iter().find(|entry| text(entry, "use") == *requested))
 }
 
 pub(super) fn identifiers(patient: &Value) -> Vec<Identifier> {
@@ -134,14 +134,14 @@ fn address(address: &Value) -> Option<String> {
 
 fn phone(patient: &Value) -> Option<String> {
     let entries = list(patient, "telecom");
-    let fits = |entry: &Value, wanted: &str| {
+    let fits = |entry: &Value, requested: &str| {
         matches!(text(entry, "system"), "phone" | "sms")
-            && text(entry, "use") == wanted
+            && text(entry, "use") == requested
             && !text(entry, "value").is_empty()
     };
     PHONE_USES
         .iter()
-        .find_map(|wanted| entries.iter().find(|entry| fits(entry, wanted)))
+        .find_map(|requested| entries.iter().find(|entry| fits(entry, requested)))
         .map(|entry| text(entry, "value").to_owned())
 }
 

@@ -324,7 +324,11 @@ mod tests {
         assert_eq!(narrow("deny").map(|rule| rule.stance), Some(ConsentDecision::Deny));
         assert_eq!(narrow("permit"), None);
         let collect = json!({ "type": "deny", "action": [{ "coding": [{ "code": "collect" }] }] });
-        assert_eq!(consent_of(&collect).unwrap().consent, None, "looks are not what it is about");
+        assert_eq!(
+            consent_of(&collect).unwrap().consent,
+            None,
+            "the consent does not cover read access"
+        );
         let many: Vec<Value> = (0..PROVISIONS_MAX).map(|_| json!({ "type": "permit" })).collect();
         assert_eq!(consent_of(&json!({ "type": "deny", "provision": many })), None);
     }
@@ -352,11 +356,11 @@ mod tests {
     fn a_contained_document_and_the_text_of_its_label_restrict() {
         let cells =
             [("Restricted", "R"), ("very restricted", "V"), ("Sealed", "R"), ("Normal", "")];
-        for (words, wanted) in cells {
+        for (words, requested) in cells {
             let label = json!([{ "text": words }]);
             let document = json!({ "resourceType": "DocumentReference", "securityLabel": label });
             let container = json!({ "resourceType": "Observation", "contained": [document] });
-            assert_eq!(security_labels(&container).join(" "), wanted, "{words}");
+            assert_eq!(security_labels(&container).join(" "), requested, "{words}");
         }
     }
 
@@ -392,15 +396,15 @@ mod tests {
             (SENSITIVITY, "PSY", "PSY"),
             ("urn:own", "R", ""),
         ];
-        for (system, code, wanted) in cells {
+        for (system, code, requested) in cells {
             let label = json!([{ "coding": [{ "system": system, "code": code }] }]);
             let document = json!({ "resourceType": "DocumentReference", "securityLabel": label });
-            assert_eq!(labels(document), wanted, "{system} {code}");
+            assert_eq!(labels(document), requested, "{system} {code}");
         }
-        for (code, wanted) in [("R", "R"), ("V", "V"), ("N", ""), ("M", "")] {
+        for (code, requested) in [("R", "R"), ("V", "V"), ("N", ""), ("M", "")] {
             let resource = json!({ "resourceType": "Composition", "confidentiality": code });
             let bundle = json!({ "resourceType": "Bundle", "entry": [{ "resource": resource }] });
-            assert_eq!([labels(resource), labels(bundle)], [wanted; 2], "{code}");
+            assert_eq!([labels(resource), labels(bundle)], [requested; 2], "{code}");
         }
     }
 }

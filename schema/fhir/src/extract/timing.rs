@@ -247,7 +247,7 @@ fn apply_bounds(times: &mut Times, repeat: &Value, received_at: Timestamp) {
 
 /// Returns the time needed to complete the specified number of repetitions.
 fn of_repetitions(times: &Times, repeat: &Value) -> Option<i64> {
-    let wanted = repeat.get("countMax").or_else(|| repeat.get("count"))?.as_i64()?;
+    let requested = repeat.get("countMax").or_else(|| repeat.get("count"))?.as_i64()?;
     let (period, at_once) = match &times.rhythm {
         Rhythm::Instants(_) => return None,
         Rhythm::Minutes(minutes) => (i64::from(*minutes) * MICROS_PER_MINUTE, 1),
@@ -263,7 +263,7 @@ fn of_repetitions(times: &Times, repeat: &Value) -> Option<i64> {
             (days * i64::from(calendar.every) * MICROS_PER_DAY, at_once)
         }
     };
-    let periods = wanted.max(1).saturating_add(at_once - 1) / at_once.max(1);
+    let periods = requested.max(1).saturating_add(at_once - 1) / at_once.max(1);
     Some(periods.saturating_mul(period))
 }
 

@@ -117,8 +117,8 @@ fn same_id_on_two_servers_is_two_patients() {
     let subject = |index: usize| body(&plan, index)["subject"]["reference"].as_str().unwrap();
     assert_eq!(subject(2), "Patient/new-1");
     assert_eq!(subject(3), "Patient/new-0");
-    assert_eq!(subject(4), "http://c/Patient/17", "of a third server");
-    assert_eq!(subject(5), "Patient/17", "what it says, since it names no server");
+    assert_eq!(subject(4), "http://c/Patient/17", "a reference to a third server");
+    assert_eq!(subject(5), "Patient/17", "unchanged, because it names no server");
 }
 
 #[test]

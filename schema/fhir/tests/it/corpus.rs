@@ -23,13 +23,10 @@ const ACCEPTED: [&str; 7] = [
     "fhir-eob",
 ];
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root)
 }
 
 /// Returns the named JSON documents under a folder, read from files, NDJSON lines and archive
@@ -135,9 +132,10 @@ fn count(resource: &Resource, tally: &mut Tally) {
     tally.patients += usize::from(facts.patient_reference.is_some());
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn accepts_the_public_sets() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let mut refused_total = 0;
     println!(
         "{:24}{:>9}{:>9}{:>11}{:>13}{:>10}{:>10}",
@@ -174,9 +172,10 @@ fn accepts_the_public_sets() {
 /// Compares our results with those of the HL7 Java validator. That validator also checks
 /// terminology and profiles, so the test asserts only that every resource it finds valid is
 /// accepted.
+#[schema_testing::requires(corpus)]
 #[test]
 fn accepts_everything_the_hl7_validator_accepts() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let folder = corpus.join("fhir-negative");
     let expected = fs::read_to_string(folder.join("validator-cases.expected.tsv")).unwrap();
     let mut documents_found = Vec::new();
@@ -230,9 +229,10 @@ const UNSOUND: &[(&str, &str)] = &[
     ("SearchParameterMissingType.json", "MED-FHIR-002"),
 ];
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn rejects_only_the_invalid_test_files_of_another_server() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let mut found = Vec::new();
     let archive = corpus.join("fhir-negative/server-test-resources.tar.gz");
     members(&fs::read(archive).unwrap(), &mut found);
@@ -274,9 +274,10 @@ fn numbers(text: &str) -> Vec<String> {
     found
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn official_examples_keep_their_decimals() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let mut total = 0;
     for (name, bytes) in documents(&corpus.join("fhir-r4-examples")) {
         let resource = Resource::parse(&bytes, &FhirLimits::default()).unwrap();

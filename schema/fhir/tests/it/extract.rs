@@ -77,7 +77,7 @@ fn reference_range_is_the_normal_range_with_its_unit() {
     let treated = r#"{"type":{"coding":[{"code":"treatment"}]},"low":{"value":9}}"#;
     assert_eq!(of(&format!("{treated},{same}")), "1-2.0");
     let women = r#"{"text":"women 1-2"}"#;
-    assert_eq!(of(&format!("{same},{women}")), "1-2.0; women 1-2", "nobody chooses here");
+    assert_eq!(of(&format!("{same},{women}")), "1-2.0; women 1-2", "both ranges are kept");
 }
 
 #[test]

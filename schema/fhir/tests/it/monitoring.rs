@@ -172,7 +172,7 @@ fn only_home_measurements_are_expected() {
                 "occurrenceTiming":{{"repeat":{{"period":4,"periodUnit":"h"}}}}}}"#
         ))
     };
-    assert!(in_stay("").is_empty(), "nurses do it");
+    assert!(in_stay("").is_empty(), "performed by nurses");
     assert!(!in_stay(r#""performer":[{"reference":"Patient/p"}],"#).is_empty());
 }
 
@@ -190,10 +190,10 @@ fn safety_goals_set_limits() {
         "high":{"value":160,"unit":"mmHg"}},
         "extension":[{"url":"urn:medulla:times-in-a-row","valuePositiveInt":2}]"#;
     let limits = goal("safety", range);
-    let told: Vec<_> =
+    let actual: Vec<_> =
         limits.iter().map(|limit| (limit.sign, limit.value.to_string(), limit.times)).collect();
-    assert_eq!(told, [(LimitSign::Below, "90".into(), 2), (LimitSign::Above, "160".into(), 2)]);
-    assert!(goal("dietary", range).is_empty(), "what somebody strives for alarms nobody");
+    assert_eq!(actual, [(LimitSign::Below, "90".into(), 2), (LimitSign::Above, "160".into(), 2)]);
+    assert!(goal("dietary", range).is_empty(), "a target range raises no alert");
     let below = goal("safety", r#""detailQuantity":{"value":21.3,"comparator":"<","code":"kPa"}"#);
     assert_eq!((below[0].sign, below[0].times), (LimitSign::AtLeast, 1));
     assert_eq!(below[0].value.round().to_string(), "160");

@@ -68,14 +68,14 @@ fn observations_of_every_kind() {
         assert_eq!(one.code.system, "http://loinc.org");
         assert_eq!(facts.patient_reference.as_ref().and_then(|r| r.id()), Some("p1"));
     }
-    let shown = render_observation(
+    let output = render_observation(
         &observation(ObservationValue::Quantity(quantity("72.00", "/min"))),
         "p1",
         VERSION,
     );
-    assert_eq!(shown["valueQuantity"]["value"].to_string(), "72.00");
+    assert_eq!(output["valueQuantity"]["value"].to_string(), "72.00");
     assert_eq!(
-        read_back(shown).observations[0].measured,
+        read_back(output).observations[0].measured,
         Some((Measure::HeartRate, "72".parse().unwrap()))
     );
     let odd = Quantity { value: Decimal::ONE, unit: "beats per minute".to_owned() };
@@ -124,8 +124,8 @@ fn patients_round_trip() {
     assert_eq!(patch.address, FieldUpdate::Set(person.address.value.unwrap()));
     assert_eq!(patch.phone, FieldUpdate::Set(person.phone.value.unwrap()));
     assert_eq!(patch.deceased_at, FieldUpdate::Set(person.deceased_at.value.unwrap()));
-    let nobody = read_back(render_patient("p1", &Demographics::default(), VERSION));
-    assert_eq!(nobody.demographics, Some(Default::default()));
+    let empty_patient = read_back(render_patient("p1", &Demographics::default(), VERSION));
+    assert_eq!(empty_patient.demographics, Some(Default::default()));
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn length_covers_only_time_connected_together() {
     let whole = visit(&events);
     assert_eq!(whole["length"]["value"], 22, "from 5 to 12 and from 15 to 30");
     assert_eq!(whole["participant"].as_array().unwrap().len(), 3, "one for each connection");
-    assert_eq!(whole["status"], "in-progress", "somebody may come back");
+    assert_eq!(whole["status"], "in-progress", "a participant may reconnect");
     let statuses: Vec<&Value> =
         whole["statusHistory"].as_array().unwrap().iter().map(|one| &one["status"]).collect();
     assert_eq!(statuses, ["planned", "arrived"]);
@@ -83,7 +83,7 @@ fn ending_the_visit_disconnects_all_participants() {
     assert_eq!((&over["status"], &over["length"]["value"]), (&json!("finished"), &json!(19)));
     assert_eq!(over["period"]["end"], "2026-11-23T00:20:00Z");
     let again = apply_attendance(&over, &event((None, Ended, 25))).unwrap();
-    assert_eq!(again["period"]["end"], "2026-11-23T00:20:00Z", "it was over before");
+    assert_eq!(again["period"]["end"], "2026-11-23T00:20:00Z", "the visit had already ended");
 }
 
 #[test]

@@ -9,13 +9,10 @@ use schema_hl7_to_fhir::Maps;
 
 use crate::fixture::{map, problems};
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root)
 }
 
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
@@ -31,12 +28,13 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn corpus_messages_convert_to_valid_fhir() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let (mut paths, maps) = (Vec::new(), Maps::standard());
     files(&corpus.join("hl7v2"), &mut paths);
-    let (mut made, mut wrong, mut odd) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
+    let (mut built, mut wrong, mut odd) = (BTreeMap::new(), Vec::new(), BTreeMap::new());
     for path in paths {
         let bytes = std::fs::read(&path).unwrap();
         for item in split(&bytes) {
@@ -45,7 +43,7 @@ fn corpus_messages_convert_to_valid_fhir() {
             let mapped = map(&maps, &message);
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
             for resource in mapped.resources.iter().filter(|one| !one.is_change) {
-                *made.entry(resource.resource_type.clone()).or_insert(0) += 1;
+                *built.entry(resource.resource_type.clone()).or_insert(0) += 1;
                 let found = problems(resource).into_iter();
                 wrong.extend(
                     found.map(|problem| format!("{name} {}: {problem}", resource.position)),
@@ -56,6 +54,6 @@ fn corpus_messages_convert_to_valid_fhir() {
             }
         }
     }
-    println!("{made:#?}\n{odd:#?}");
+    println!("{built:#?}\n{odd:#?}");
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -172,7 +172,7 @@ fn vaccinations_given_elsewhere_and_refused() {
         vaccination("9999^IIS", "20261120||21^Varicella^CVX|999||||||||||||00^Parents^NIP002||RE");
     assert_eq!(refused["status"], "not-done");
     assert_eq!(refused["statusReason"]["coding"][0]["code"], "00");
-    assert_eq!(refused.get("identifier"), None, "9999 is no number");
+    assert_eq!(refused.get("identifier"), None, "9999 is a placeholder");
     let deleted = vaccination("Z7^IIS", "20200105||03^MMR^CVX|999||||||||||||||CP|D");
     assert_eq!(deleted["status"], "entered-in-error");
 }
@@ -302,7 +302,7 @@ fn charge_with_its_account_and_procedure() {
     assert_eq!(only(&mapped, "Procedure")["performedDateTime"], "2026-11-19T10:15:00Z");
     let places: Vec<String> =
         mapped.warnings.iter().map(|warning| warning.position.to_string()).collect();
-    assert_eq!(places, ["FT1[2]"], "that a payment is not kept is said");
+    assert_eq!(places, ["FT1[2]"], "the skipped payment is reported");
 }
 
 #[test]

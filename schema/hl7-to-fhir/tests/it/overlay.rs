@@ -38,8 +38,8 @@ fn a_site_reads_its_own_segments_fields_and_codes() {
     assert_eq!(order["status"], "draft");
     assert_eq!(order["priority"], "urgent");
     assert_eq!(order["identifier"][1]["value"], "CHART-7");
-    assert_eq!(order.get("code"), None, "what the site takes out is gone");
-    assert_eq!(order["intent"], "order", "the rest stays");
+    assert_eq!(order.get("code"), None, "the site map removes the element");
+    assert_eq!(order["intent"], "order", "other elements are unchanged");
 }
 
 #[test]

@@ -201,7 +201,7 @@ mod tests {
             unescape(raw, &Delimiters::STANDARD, charset).into_owned()
         };
         assert_eq!(text(r"M\XFC\ller", "8859/1"), "Müller");
-        assert_eq!(text(r"M\XC3BC\ller", "8859/1"), "Müller", "UTF-8 all the same");
+        assert_eq!(text(r"M\XC3BC\ller", "8859/1"), "Müller", "still decoded as UTF-8");
         assert_eq!(text(r"\X8E52\", "ISO IR14"), "山");
         assert_eq!(text(r"\X8E\\X52\", "ISO IR14"), "山");
     }

@@ -173,11 +173,11 @@ impl<'m> Decoder<'m> {
         };
         let measure = measure_of(&codes);
         let (effective_at, is_time_stated) = self.effective_at(obx, scope);
-        let (status, says) = self.status(&obx.field(11), at);
+        let (status, status_meaning) = self.status(&obx.field(11), at);
         let details = self.details(obx);
-        let said = ValueContext { obx, measure, codes: &codes, range: &details.reference_range };
-        let values = match says {
-            ValueStatus::Value => self.values(&said),
+        let context = ValueContext { obx, measure, codes: &codes, range: &details.reference_range };
+        let values = match status_meaning {
+            ValueStatus::Value => self.values(&context),
             ValueStatus::Absent(reason) => vec![ResultValue::absent(reason)],
         };
         let is_confirmation = obx.field(11).value() == "U" && obx.field(5).value().is_empty();

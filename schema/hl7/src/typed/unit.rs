@@ -13,6 +13,6 @@ pub(super) fn unit_as_sent(field: &FieldPart<'_>) -> String {
 /// Spellings to try for a conversion, best first: code, text, alternate code and text.
 pub(super) fn candidates(field: &FieldPart<'_>) -> Vec<String> {
     let element = field.repetition(1);
-    let said = [1, 2, 4, 5].into_iter().map(|number| element.component(number).value());
-    said.filter(|unit| !unit.is_empty()).collect()
+    let unit_texts = [1, 2, 4, 5].into_iter().map(|number| element.component(number).value());
+    unit_texts.filter(|unit| !unit.is_empty()).collect()
 }

@@ -62,75 +62,75 @@ impl ValueContext<'_> {
 impl Decoder<'_> {
     /// Decodes the values of an OBX, one per repetition for numbers and codes. The result is never
     /// empty.
-    pub(super) fn values(&self, said: &ValueContext<'_>) -> Vec<ResultValue> {
-        let field = said.obx.field(5);
+    pub(super) fn values(&self, context: &ValueContext<'_>) -> Vec<ResultValue> {
+        let field = context.obx.field(5);
         if field.is_empty() || field.is_null() {
             return vec![ResultValue::absent("")];
         }
         let each = || field.repetitions().filter(|one| !one.is_empty() && !one.is_null());
-        let kind = said.obx.field(2).value().to_ascii_uppercase();
+        let kind = context.obx.field(2).value().to_ascii_uppercase();
         let mut read: Vec<ResultValue> = match kind.as_str() {
-            "NM" => each().map(|one| self.number(&one, said)).collect(),
-            "SN" => each().map(|one| self.structured_number(&one, said)).collect(),
+            "NM" => each().map(|one| self.number(&one, context)).collect(),
+            "SN" => each().map(|one| self.structured_number(&one, context)).collect(),
             "CE" | "CWE" | "CNE" | "CF" => {
                 each().map(|one| ResultValue::new(coded(&one))).collect()
             }
-            "NA" | "MA" => vec![self.samples(&field, said)],
-            "DT" | "TS" | "DTM" | "TM" => vec![self.date_or_time(&field, &kind, said)],
+            "NA" | "MA" => vec![self.samples(&field, context)],
+            "DT" | "TS" | "DTM" | "TM" => vec![self.date_or_time(&field, &kind, context)],
             "ED" => vec![ResultValue::absent("document in the archived message")],
             // Numbers are often sent as text.
-            "ST" | "TX" | "" => vec![self.text_or_number(&field, said)],
-            _ => vec![text(&field, said)],
+            "ST" | "TX" | "" => vec![self.text_or_number(&field, context)],
+            _ => vec![text(&field, context)],
         };
-        read.iter_mut().for_each(|one| self.measure(one, said));
+        read.iter_mut().for_each(|one| self.measure(one, context));
         read
     }
 
-    fn number(&self, one: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
+    fn number(&self, one: &FieldPart<'_>, context: &ValueContext<'_>) -> ResultValue {
         let stated = one.value();
         if let Some(value) = decimal(&stated) {
-            return quantity(value, Bound::Exact, said);
+            return quantity(value, Bound::Exact, context);
         }
         let Some((bound, value)) = loose_number(&stated) else {
-            self.warn(Hl7Error::data_type(said.position(), NOT_A_NUMBER));
-            return text(one, said);
+            self.warn(Hl7Error::data_type(context.position(), NOT_A_NUMBER));
+            return text(one, context);
         };
         let reason = "the value is in a non-standard number format but could be parsed";
-        self.warn(Hl7Error::informational(said.position(), reason));
-        quantity(value, bound, said)
+        self.warn(Hl7Error::informational(context.position(), reason));
+        quantity(value, bound, context)
     }
 
     /// Parses an SN value (`comparator ^ number ^ separator ^ number`) as a number or a bound.
     /// Ranges and ratios are stored as text.
-    fn structured_number(&self, one: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
+    fn structured_number(&self, one: &FieldPart<'_>, context: &ValueContext<'_>) -> ResultValue {
         let [comparator, first, separator, second] =
             [1, 2, 3, 4].map(|component| one.component(component).value());
         let is_single = separator.is_empty() && second.is_empty();
         let number = decimal(&first).or_else(|| loose_number(&first).map(|(_, value)| value));
         match (Bound::from_sign(&comparator), number) {
-            (Some(bound), Some(value)) if is_single => return quantity(value, bound, said),
+            (Some(bound), Some(value)) if is_single => return quantity(value, bound, context),
             (_, Some(_)) => {}
             (_, None) => {
                 if let Some((bound, value)) = loose_number(&format!("{comparator}{first}")) {
-                    return quantity(value, bound, said);
+                    return quantity(value, bound, context);
                 }
-                self.warn(Hl7Error::data_type(said.position(), NOT_A_NUMBER));
+                self.warn(Hl7Error::data_type(context.position(), NOT_A_NUMBER));
             }
         }
         let joined = format!("{comparator}{first}{separator}{second}");
-        with_unit(ObservationValue::Text(Phi::new(joined)), said)
+        with_unit(ObservationValue::Text(Phi::new(joined)), context)
     }
 
     /// Treats purely numeric text as a number if the sender gives a unit or the code identifies a
     /// measure.
-    fn text_or_number(&self, field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
-        let is_quantity = said.measure.is_some_and(|measure| measure != Measure::Consciousness)
-            || !unit::unit_as_sent(&said.obx.field(6)).is_empty();
+    fn text_or_number(&self, field: &FieldPart<'_>, context: &ValueContext<'_>) -> ResultValue {
+        let is_quantity = context.measure.is_some_and(|measure| measure != Measure::Consciousness)
+            || !unit::unit_as_sent(&context.obx.field(6)).is_empty();
         let stated = field.value();
         let number = decimal(&stated).map(|value| (Bound::Exact, value));
         match number.or_else(|| loose_number(&stated)).filter(|_| is_quantity) {
-            Some((bound, value)) => quantity(value, bound, said),
-            None => text(field, said),
+            Some((bound, value)) => quantity(value, bound, context),
+            None => text(field, context),
         }
     }
 
@@ -138,7 +138,7 @@ impl Decoder<'_> {
         &self,
         field: &FieldPart<'_>,
         kind: &str,
-        said: &ValueContext<'_>,
+        context: &ValueContext<'_>,
     ) -> ResultValue {
         for one in field.repetitions().filter(|one| !one.is_empty() && !one.is_null()) {
             let stated = one.component(1).value();
@@ -148,17 +148,17 @@ impl Decoder<'_> {
                 TimeValue::Time(_) => {}
                 TimeValue::Unknown => return ResultValue::absent("unknown"),
                 TimeValue::Unreadable(reason) => {
-                    self.warn(Hl7Error::data_type(said.position(), reason));
+                    self.warn(Hl7Error::data_type(context.position(), reason));
                 }
             }
         }
-        text(field, said)
+        text(field, context)
     }
 
     /// Parses a numeric array in which components are samples and repetitions are rows. The
     /// sampling interval is not in this segment, so it is set to 0. A non-numeric sample becomes a
     /// gap.
-    fn samples(&self, field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
+    fn samples(&self, field: &FieldPart<'_>, context: &ValueContext<'_>) -> ResultValue {
         let mut data = String::new();
         for row in field.repetitions() {
             for sample in row.components() {
@@ -166,13 +166,13 @@ impl Decoder<'_> {
                 let is_number = decimal(&value).is_some();
                 if !is_number && !value.is_empty() {
                     let reason = "a sample is not a number and was skipped";
-                    self.warn(Hl7Error::data_type(said.position(), reason));
+                    self.warn(Hl7Error::data_type(context.position(), reason));
                 }
                 data.push_str(if data.is_empty() { "" } else { " " });
                 data.push_str(if is_number { &value } else { "E" });
             }
         }
-        let unit = unit::unit_as_sent(&said.obx.field(6));
+        let unit = unit::unit_as_sent(&context.obx.field(6));
         ResultValue::new(ObservationValue::Sampled {
             origin: Quantity { value: Decimal::ZERO, unit },
             period_ms: Decimal::ZERO,
@@ -183,9 +183,9 @@ impl Decoder<'_> {
 
     /// Converts the value to the measure's unit. An unusable value produces a warning. It still
     /// appears on the chart, so without a warning its absence from scores would go unnoticed.
-    fn measure(&self, read: &mut ResultValue, said: &ValueContext<'_>) {
-        let Some(measure) = said.measure else { return };
-        let (field, reason) = match self.convert_to_measure(measure, &read.value, said) {
+    fn measure(&self, read: &mut ResultValue, context: &ValueContext<'_>) {
+        let Some(measure) = context.measure else { return };
+        let (field, reason) = match self.convert_to_measure(measure, &read.value, context) {
             Ok(number) => {
                 read.measured = number.map(|number| (measure, number));
                 return;
@@ -200,17 +200,17 @@ impl Decoder<'_> {
             }
         };
         let code = read.issues.last().copied().unwrap_or(ErrorCode::ClinicalUnit);
-        self.warn(Hl7Error::new(code, said.obx.position().with_field(field), reason));
+        self.warn(Hl7Error::new(code, context.obx.position().with_field(field), reason));
     }
 
     fn convert_to_measure(
         &self,
         measure: Measure,
         value: &ObservationValue,
-        said: &ValueContext<'_>,
+        context: &ValueContext<'_>,
     ) -> Result<Option<Decimal>, MeasureError> {
         let own_code =
-            said.codes.iter().any(|code| matches!(&*code.system, MEDULLA_SYSTEM | "MEDULLA"));
+            context.codes.iter().any(|code| matches!(&*code.system, MEDULLA_SYSTEM | "MEDULLA"));
         let level = |text: &str| Acvpu::from_text(text).map(|level| Decimal::from(level.number()));
         match value {
             // A bare number could come from any scale (AVPU, Glasgow, sedation), so it is not
@@ -218,7 +218,7 @@ impl Decoder<'_> {
             ObservationValue::Quantity(_) if measure == Measure::Consciousness && !own_code => {
                 Ok(None)
             }
-            ObservationValue::Quantity(quantity) => self.read(measure, quantity, said).map(Some),
+            ObservationValue::Quantity(quantity) => self.read(measure, quantity, context).map(Some),
             ObservationValue::Coded(code) if measure == Measure::Consciousness => {
                 Ok(level(&code.code).or_else(|| level(&code.display)))
             }
@@ -236,39 +236,39 @@ impl Decoder<'_> {
         &self,
         measure: Measure,
         quantity: &Quantity,
-        said: &ValueContext<'_>,
+        context: &ValueContext<'_>,
     ) -> Result<Decimal, MeasureError> {
-        let units = unit::candidates(&said.obx.field(6));
+        let units = unit::candidates(&context.obx.field(6));
         let units: Vec<&str> = units.iter().map(String::as_str).collect();
-        let named = said
+        let named = context
             .codes
             .iter()
             .find(|code| Measure::from_code(&code.system, &code.code) == Some(measure));
         let code = named.map_or(("", ""), |code| (code.system.as_str(), code.code.as_str()));
         let defaults = &self.context.profile.units;
-        let default_unit = said.codes.iter().find_map(|code| defaults.get(&code.code));
+        let default_unit = context.codes.iter().find_map(|code| defaults.get(&code.code));
         let clues = UnitClues {
             units: &units,
             code,
-            range: parse_reference_range(said.range),
+            range: parse_reference_range(context.range),
             default_unit: default_unit.map(String::as_str),
         };
         measure.read(quantity.value, &clues).map(|reading| reading.value)
     }
 }
 
-fn quantity(value: Decimal, bound: Bound, said: &ValueContext<'_>) -> ResultValue {
-    let unit = unit::unit_as_sent(&said.obx.field(6));
+fn quantity(value: Decimal, bound: Bound, context: &ValueContext<'_>) -> ResultValue {
+    let unit = unit::unit_as_sent(&context.obx.field(6));
     ResultValue { bound, ..ResultValue::new(ObservationValue::Quantity(Quantity { value, unit })) }
 }
 
-fn with_unit(value: ObservationValue, said: &ValueContext<'_>) -> ResultValue {
-    ResultValue { unit: unit::unit_as_sent(&said.obx.field(6)), ..ResultValue::new(value) }
+fn with_unit(value: ObservationValue, context: &ValueContext<'_>) -> ResultValue {
+    ResultValue { unit: unit::unit_as_sent(&context.obx.field(6)), ..ResultValue::new(value) }
 }
 
-fn text(field: &FieldPart<'_>, said: &ValueContext<'_>) -> ResultValue {
+fn text(field: &FieldPart<'_>, context: &ValueContext<'_>) -> ResultValue {
     let lines: Vec<String> = field.repetitions().map(|one| one.text().into_owned()).collect();
-    with_unit(ObservationValue::Text(Phi::new(lines.join("\n"))), said)
+    with_unit(ObservationValue::Text(Phi::new(lines.join("\n"))), context)
 }
 
 /// Parses an HL7 NM value: optional sign, digits and optional decimal point. Exponents and

@@ -170,8 +170,8 @@ fn an_accepting_ack_can_include_warnings() {
     assert!(errors[0].starts_with("ERR||OBX^2^5|102^Data type error^HL70357|W|MED-HL7-010^"));
     let text = answer_to("2.3");
     assert!(!text.contains("ERR"), "{text}");
-    let said = "MSA|AA|C1|MED-HL7-010 at OBX[2]-5: the value is not a number\r";
-    assert!(text.ends_with(said), "{text}");
+    let expected_msa = "MSA|AA|C1|MED-HL7-010 at OBX[2]-5: the value is not a number\r";
+    assert!(text.ends_with(expected_msa), "{text}");
 }
 
 #[test]

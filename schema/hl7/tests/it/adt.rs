@@ -12,7 +12,7 @@ use crate::fixture::{PID, PV1, admission, at, evn, join, msh, read, replaced};
 fn adt(bytes: &[u8]) -> Adt {
     let payload = read(bytes).unwrap().payload;
     let MessageContent::Adt(mut people) = payload else { panic!("not an ADT") };
-    assert_eq!(people.len(), 1, "not of one person");
+    assert_eq!(people.len(), 1, "expected a single patient");
     people.remove(0)
 }
 
@@ -86,7 +86,11 @@ fn the_time_of_an_event_falls_back() {
         assert_eq!(adt(&bytes).event_at, at(expected), "{evn}");
     }
     let zoned = replaced(&event("A01"), "|20261120090000|", "|20261120090000+0200|");
-    assert_eq!(adt(&zoned).event_at, at("20261120063000"), "the offset of MSH-7 holds for all");
+    assert_eq!(
+        adt(&zoned).event_at,
+        at("20261120063000"),
+        "the offset of MSH-7 applies to all times"
+    );
 }
 
 #[test]
@@ -245,8 +249,8 @@ fn an_invalid_field_does_not_affect_other_fields() {
     ];
     for (from, to, warning) in cases {
         let incoming = read(&replaced(&admission(), from, to)).unwrap();
-        let said: Vec<String> = incoming.warnings.iter().map(ToString::to_string).collect();
-        assert!(said.iter().any(|one| one.starts_with(warning)), "{to}: {said:?}");
+        let warnings: Vec<String> = incoming.warnings.iter().map(ToString::to_string).collect();
+        assert!(warnings.iter().any(|one| one.starts_with(warning)), "{to}: {warnings:?}");
         let MessageContent::Adt(people) = incoming.payload else { panic!("not an ADT") };
         assert!(people[0].movement.is_some(), "{to}");
     }

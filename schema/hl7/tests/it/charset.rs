@@ -24,7 +24,7 @@ fn read(bytes: &[u8], default: Option<&str>) -> (String, usize) {
         assert_eq!(warning.code, ErrorCode::Hl7Encoding);
         assert_eq!(warning.position.to_string(), "MSH-18");
     }
-    assert_eq!(message.field("PID", 8).value(), "F", "the fields are where they were");
+    assert_eq!(message.field("PID", 8).value(), "F", "field positions are unchanged");
     (message.field("PID", 5).raw().to_owned(), message.warnings().len())
 }
 

@@ -12,13 +12,10 @@ use schema_types::error_code::ErrorCode;
 
 use crate::fixture::read;
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root)
 }
 
 /// Collects the name and bytes of every file under `folder`, including archive members.
@@ -84,13 +81,14 @@ fn check_message(name: &str, bytes: &[u8]) {
     assert_eq!(unsupported, !supported && has_type, "{name}: {error}");
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn every_file_of_the_corpus_is_accounted_for() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let folder = corpus.join("hl7v2");
     let mut all = Vec::new();
     files(&folder, &mut all);
-    assert!(all.len() >= 300, "the corpus is not whole: {} files", all.len());
+    assert!(all.len() >= 300, "the corpus is incomplete: {} files", all.len());
     let mut table: BTreeMap<String, usize> = BTreeMap::new();
     let mut whole_files = 0;
     for (name, bytes) in &all {
@@ -108,16 +106,17 @@ fn every_file_of_the_corpus_is_accounted_for() {
         }
         whole_files += usize::from(items.iter().all(|item| outcome(item) == "accepted"));
     }
-    println!("{} files, {whole_files} of them taken whole", all.len());
+    println!("{} files, {whole_files} fully accepted", all.len());
     for (row, count) in &table {
         println!("{row:64} {count}");
     }
 }
 
 /// Every message of the ADT stream from which the census is computed must be accepted.
+#[schema_testing::requires(corpus)]
 #[test]
 fn the_entire_adt_stream_is_accepted() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let packed = std::fs::File::open(corpus.join("adt-stream/adt-stream.hl7.gz")).unwrap();
     let mut bytes = Vec::new();
     flate2::read::GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();

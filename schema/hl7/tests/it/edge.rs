@@ -53,8 +53,8 @@ fn truncated_or_incomplete_messages_are_rejected() {
         "MED-HL7-008 at PID",
         AckRefusal::Error,
     );
-    let nobody = join(&[&msh("ADT^A01"), &evn("A01"), "PID|1", PV1]);
-    refused(&nobody, "MED-HL7-009 at PID-3", AckRefusal::Error);
+    let unidentified = join(&[&msh("ADT^A01"), &evn("A01"), "PID|1", PV1]);
+    refused(&unidentified, "MED-HL7-009 at PID-3", AckRefusal::Error);
     let unmerged = join(&[&msh("ADT^A40"), &evn("A40"), PID]);
     refused(&unmerged, "MED-HL7-008 at MRG", AckRefusal::Error);
 }

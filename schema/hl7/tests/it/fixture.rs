@@ -67,7 +67,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<DecodedMessage, Hl7Error> {
 /// Replaces `from` with `to` in the message. Panics if `from` does not occur.
 pub(crate) fn replaced(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
     let text = std::str::from_utf8(bytes).unwrap();
-    assert!(text.contains(from), "the fixture does not hold {from}");
+    assert!(text.contains(from), "the fixture does not contain {from}");
     text.replace(from, to).into_bytes()
 }
 

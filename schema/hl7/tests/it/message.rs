@@ -89,7 +89,7 @@ fn text_preserves_line_breaks_and_blank_lines() {
             assert_eq!((found.as_str(), count), (text.as_str(), 4), "{message:?}");
         }
         let returns = format!("MSH|^~\\&|A\rOBX|1|TX|R||{text}||||||F\r").replace('\n', "\r");
-        assert_eq!(report(&returns), (text, 2), "returns inside text");
+        assert_eq!(report(&returns), (text, 2), "carriage returns inside text");
     }
 }
 
@@ -147,12 +147,12 @@ fn limits_are_enforced_lim_1() {
 fn debug_and_errors_contain_no_content_phi_1() {
     let message = Message::parse(&admission()).unwrap();
     let incoming = crate::fixture::read(&admission()).unwrap();
-    let shown = [
+    let debug_texts = [
         format!("{message:?} {:?}", message.segments().collect::<Vec<_>>()),
         format!("{:?}", message.field("PID", 5)),
         format!("{incoming:?}"),
     ];
-    for text in shown {
+    for text in debug_texts {
         for canary in ["Canary", "Ada", "4711", "555-0100", "Quay", "1961"] {
             assert!(!text.contains(canary), "{canary} in {text}");
         }
@@ -160,8 +160,8 @@ fn debug_and_errors_contain_no_content_phi_1() {
     for (from, to) in [("19610504", "CANARY"), ("PV1|1", "CANARY|1"), ("20261120083000", "CANARY")]
     {
         let read = crate::fixture::read(&replaced(&admission(), from, to));
-        let said = read.map_or_else(|error| vec![error], |incoming| incoming.warnings);
-        let text = format!("{said:?} {}", said[0]);
+        let errors = read.map_or_else(|error| vec![error], |incoming| incoming.warnings);
+        let text = format!("{errors:?} {}", errors[0]);
         assert!(!text.contains("CANARY"), "{text}");
     }
 }

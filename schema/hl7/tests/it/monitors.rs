@@ -66,7 +66,7 @@ fn a_waveform_uses_the_sample_rate_sent_by_the_monitor() {
         "OBX|3|NR|0^MDC_ATTR_DATA_RANGE^MDC|1.1.1.1001.2|-5.0^10.0|266418^MDC_DIM_MILLI_VOLT^MDC||\
          |||F",
     ]);
-    let [curve] = &found[..] else { panic!("one curve: {}", found.len()) };
+    let [curve] = &found[..] else { panic!("expected one waveform: {}", found.len()) };
     let ObservationValue::Sampled { period_ms, data, .. } = &curve.value else {
         panic!("no curve")
     };

@@ -144,7 +144,7 @@ fn bounds_flags_ranges_and_notes_are_kept() {
     assert_eq!(one.details.reference_range, "3.5-5.1");
     assert_eq!(only("OBX|1|ST|6301-6^INR^LN||>10|{INR}").details.bound, Bound::Above);
     let off_scale = only("OBX|1|NM|2345-7^Glucose^LN||600|mg/dL||>|||F");
-    assert_eq!(off_scale.details.bound, Bound::Above, "the instrument ended there");
+    assert_eq!(off_scale.details.bound, Bound::Above, "the limit of the measuring range");
     let noted = of(&[OBR, "OBX|1|ST|X||v|mg/L", "NTE|1||haemolysed", "NTE|2||repeat"]);
     assert_eq!(noted[0].details.note.expose(), "haemolysed\nrepeat");
     assert_eq!(noted[0].details.unit, "mg/L", "text keeps its unit");
@@ -269,7 +269,7 @@ fn times_fall_back() {
     assert_eq!(effective(&reported, bare), at("20261118"));
     assert_eq!(effective("OBR|1|P|F|X", bare), at("20261120090000"), "MSH-7");
     let ahead = "OBX|1|ST|X||v||||||F|||20261224000001";
-    assert_eq!(effective(OBR, ahead), at("20261224000001"), "for the patient to judge");
+    assert_eq!(effective(OBR, ahead), at("20261224000001"), "evaluated by the patient actor");
 }
 
 #[test]

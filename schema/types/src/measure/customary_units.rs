@@ -34,13 +34,13 @@ pub(super) struct ReportingConvention {
     /// The interval that contains the upper bounds of reference ranges.
     pub(super) high: (i64, i64),
     /// The interval of values commonly seen in a hospital.
-    pub(super) usual: (i64, i64),
+    pub(super) typical: (i64, i64),
 }
 
 /// Returns the reporting conventions of a measure, or `None` if it is reported in only one unit or
 /// in numerically equivalent units.
 pub(super) fn reporting_convention(measure: Measure) -> Option<&'static ReportingConvention> {
-    REPORTING_CONVENTIONS.iter().find(|habit| habit.measure == measure)
+    REPORTING_CONVENTIONS.iter().find(|convention| convention.measure == measure)
 }
 
 /// Returns the property of a LOINC code, or `None` for codes of other terminologies.
@@ -90,7 +90,7 @@ const REPORTING_CONVENTIONS: &[ReportingConvention] = &[
         ],
         low: (360, 1100),
         high: (590, 2010),
-        usual: (300, 9000),
+        typical: (300, 9000),
     },
     ReportingConvention {
         measure: Measure::Creatinine,
@@ -102,105 +102,105 @@ const REPORTING_CONVENTIONS: &[ReportingConvention] = &[
         ],
         low: (0, 12),
         high: (3, 20),
-        usual: (2, 200),
+        typical: (2, 200),
     },
     ReportingConvention {
         measure: Measure::Bilirubin,
         customs: &[mass("mg/dL", 0, 1000), substance("umol/L", 5, 17_100)],
         low: (0, 10),
         high: (6, 130),
-        usual: (1, 400),
+        typical: (1, 400),
     },
     ReportingConvention {
         measure: Measure::UreaNitrogen,
         customs: &[mass("mg/dL", 5, 5000), substance("mmol/L", 2, 1780)],
         low: (30, 120),
         high: (120, 310),
-        usual: (30, 2000),
+        typical: (30, 2000),
     },
     ReportingConvention {
         measure: Measure::Lactate,
         customs: &[substance("mmol/L", 1, 500), mass("mg/dL", 9, 4500)],
         low: (1, 15),
         high: (7, 40),
-        usual: (2, 250),
+        typical: (2, 250),
     },
     ReportingConvention {
         measure: Measure::Haemoglobin,
         customs: &[mass("g/dL", 5, 300), mass("g/L", 200, 3000), substance("mmol/L", 5, 190)],
         low: (90, 150),
         high: (125, 240),
-        usual: (30, 220),
+        typical: (30, 220),
     },
     ReportingConvention {
         measure: Measure::Albumin,
         customs: &[mass("g/dL", 5, 80), mass("g/L", 81, 800)],
         low: (20, 45),
         high: (35, 65),
-        usual: (10, 60),
+        typical: (10, 60),
     },
     ReportingConvention {
         measure: Measure::ArterialCarbonDioxide,
         customs: &[custom("mm[Hg]", 10, 2500), custom("kPa", 10, 330)],
         low: (250, 450),
         high: (380, 600),
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::ArterialOxygen,
         customs: &[custom("mm[Hg]", 100, 7000), custom("kPa", 15, 900)],
         low: (350, 1000),
         high: (600, 1300),
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::WhiteCells,
         customs: &[custom("10*9/L", 0, 10_000), custom("/uL", 1000, 10_000_000)],
         low: (15, 120),
         high: (70, 400),
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::Platelets,
         customs: &[custom("10*9/L", 0, 50_000), custom("/uL", 10_000, 50_000_000)],
         low: (800, 2100),
         high: (2800, 6500),
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::BodyTemperature,
         customs: &[custom("Cel", 150, 450), custom("[degF]", 590, 1130)],
         low: (300, 380),
         high: (360, 420),
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::BodyWeight,
         customs: &[custom("kg", 3, 7000), custom("[lb_av]", 7, 15_000), custom("g", 3000, 100_000)],
         low: NO_RANGE,
         high: NO_RANGE,
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::BodyHeight,
         customs: &[custom("cm", 200, 2800), custom("m", 2, 28), custom("[in_i]", 80, 1100)],
         low: NO_RANGE,
         high: NO_RANGE,
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::OxygenSaturation,
         customs: &[custom("%", 10, 1000), custom("1", 1, 10)],
         low: (500, 1000),
         high: (900, 1000),
-        usual: ANY,
+        typical: ANY,
     },
     ReportingConvention {
         measure: Measure::InspiredOxygen,
         customs: &[custom("%", 150, 1000), custom("1", 1, 10)],
         low: (150, 1000),
         high: (200, 1000),
-        usual: ANY,
+        typical: ANY,
     },
 ];
 

@@ -134,11 +134,11 @@ mod tests {
 
     #[test]
     fn parses_unit_and_exclusive_bound() {
-        let said = |text| StatedRange::parse(text).map(|range| (range.is_open, range.unit));
-        assert_eq!(said("3.9 - 5.8 mmol/L"), Some((false, "mmol/L")));
-        assert_eq!(said("<5"), Some((true, "")));
-        assert_eq!(said(">= 60"), Some((false, "")));
-        assert_eq!(said("(=<5)"), Some((false, "")));
+        let parsed = |text| StatedRange::parse(text).map(|range| (range.is_open, range.unit));
+        assert_eq!(parsed("3.9 - 5.8 mmol/L"), Some((false, "mmol/L")));
+        assert_eq!(parsed("<5"), Some((true, "")));
+        assert_eq!(parsed(">= 60"), Some((false, "")));
+        assert_eq!(parsed("(=<5)"), Some((false, "")));
     }
 
     #[test]

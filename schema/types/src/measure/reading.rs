@@ -38,8 +38,8 @@ pub struct MeasureReading {
 
 /// Returns whether the text is a placeholder that senders use for "no unit".
 fn is_absent(unit: &str) -> bool {
-    const NOTHING: [&str; 8] = ["", "\"\"", "-", ".", "n/a", "none", "null", "no unit"];
-    NOTHING.iter().any(|nothing| nothing.eq_ignore_ascii_case(unit.trim()))
+    const NO_UNIT_TEXTS: [&str; 8] = ["", "\"\"", "-", ".", "n/a", "none", "null", "no unit"];
+    NO_UNIT_TEXTS.iter().any(|nothing| nothing.eq_ignore_ascii_case(unit.trim()))
 }
 
 fn is_within(value: Decimal, tenths: (i64, i64)) -> bool {
@@ -74,7 +74,7 @@ impl Measure {
             Some(decided) => return decided,
         }
         match reporting_convention(self) {
-            Some(habit) => self.read_in(value, habit.infer_unit(self, value, clues)?),
+            Some(convention) => self.read_in(value, convention.infer_unit(self, value, clues)?),
             None => self.read_in(value, self.unit()),
         }
     }
@@ -96,7 +96,8 @@ impl Measure {
         if let Some(unit) = Some(sent.unit.as_str()).filter(|unit| !is_absent(unit)).filter(is_it) {
             return Some(unit);
         }
-        let customs = reporting_convention(self).into_iter().flat_map(|habit| habit.customs);
+        let customs =
+            reporting_convention(self).into_iter().flat_map(|convention| convention.customs);
         let mut possible = customs.map(|custom| custom.unit).filter(is_it);
         match (possible.next(), possible.next()) {
             (None, _) => Some(self.unit()).filter(is_it),
@@ -108,9 +109,9 @@ impl Measure {
     /// Returns whether a range sent without a unit may be in `unit`. It may if it fits `unit`, or
     /// if it fits none of the measure's customary units.
     pub(crate) fn may_be_range_in(self, unit: &str, range: ReferenceRange) -> bool {
-        reporting_convention(self).is_none_or(|habit| {
-            let fits = |unit: &str| habit.fits(self, unit, range);
-            fits(unit) || !habit.customs.iter().any(|custom| fits(custom.unit))
+        reporting_convention(self).is_none_or(|convention| {
+            let fits = |unit: &str| convention.fits(self, unit, range);
+            fits(unit) || !convention.customs.iter().any(|custom| fits(custom.unit))
         })
     }
 
@@ -152,18 +153,18 @@ impl ReportingConvention {
         let is_expected = |custom: &&CustomaryUnit| {
             custom.property.is_none() || of_code.is_none() || custom.property == of_code
         };
-        let is_usual = |custom: &&CustomaryUnit| {
+        let is_typical = |custom: &&CustomaryUnit| {
             convert(value, custom.unit, measure.unit(), measure.analyte())
-                .is_ok_and(|value| is_within(value, self.usual))
+                .is_ok_and(|value| is_within(value, self.typical))
         };
         let (expected, others): (Vec<&CustomaryUnit>, Vec<&CustomaryUnit>) =
             possible.into_iter().partition(is_expected);
         match (expected.as_slice(), others.as_slice()) {
             ([], []) => Err(MeasureError::Implausible),
-            ([only], others) if is_usual(only) || !others.iter().any(is_usual) => Ok(only.unit),
+            ([only], others) if is_typical(only) || !others.iter().any(is_typical) => Ok(only.unit),
             // The value is impossible in the unit that the code implies, so use the only other
             // possible unit, provided that the value is common in that unit.
-            ([], [only]) if is_usual(only) => Ok(only.unit),
+            ([], [only]) if is_typical(only) => Ok(only.unit),
             _ => Err(MeasureError::Unstated),
         }
     }

@@ -24,9 +24,9 @@ type Case<'a> = (Measure, &'a str, &'a str, &'a str, &'a str, &'a str);
 fn check(cases: &[Case<'_>]) {
     for (measure, value, code, range, expected, unit) in cases {
         let reading = read(*measure, value, code, range);
-        let shown = reading.map(|reading| (reading.value.to_string(), reading.unit.to_string()));
+        let rendered = reading.map(|reading| (reading.value.to_string(), reading.unit.to_string()));
         let expected = Ok(((*expected).to_owned(), (*unit).to_owned()));
-        assert_eq!(shown, expected, "{measure:?} {value} {code} {range}");
+        assert_eq!(rendered, expected, "{measure:?} {value} {code} {range}");
     }
 }
 

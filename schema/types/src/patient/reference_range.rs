@@ -56,12 +56,12 @@ impl ReferenceStanding {
         } else {
             range = convert_range_to_value_unit(measure, sent, unit, range)?;
         }
-        let shown = |bound: Option<Decimal>| match bound {
+        let convert_bound = |bound: Option<Decimal>| match bound {
             Some(bound) => measure.converted(bound, unit).ok().map(Some),
             None => Some(None),
         };
         let standing = classify_against_range(sent.value, observation.details.bound, &range);
-        Some(Self { low: shown(range.low)?, high: shown(range.high)?, standing })
+        Some(Self { low: convert_bound(range.low)?, high: convert_bound(range.high)?, standing })
     }
 }
 

@@ -7,8 +7,8 @@ use crate::ids::ObservationId;
 use crate::time::Timestamp;
 
 /// Classifies a value as sent, for example `<0.5 mmol/L`, against its range.
-fn usual(measure: Measure, said: &str, range: &str) -> Option<ReferenceStanding> {
-    let (number, unit) = said.split_once(' ').unwrap_or((said, ""));
+fn evaluated(measure: Measure, input: &str, range: &str) -> Option<ReferenceStanding> {
+    let (number, unit) = input.split_once(' ').unwrap_or((input, ""));
     let digits = number.trim_start_matches(['<', '>', '=']);
     let value: Decimal = digits.parse().unwrap();
     let bound = Bound::from_sign(&number[..number.len() - digits.len()]).unwrap();
@@ -62,20 +62,20 @@ fn value_is_classified_by_its_own_range() {
         (Measure::Lactate, ">15 mmol/L", "0.5-2.2", Some(Above)),
         (Measure::Lactate, ">2 mmol/L", "0.5-2.2", Some(Unknown)),
     ];
-    for (measure, said, range, expected) in cases {
-        let standing = usual(measure, said, range).map(|usual| usual.standing);
-        assert_eq!(standing, expected, "{said} {range}");
+    for (measure, input, range, expected) in cases {
+        let standing = evaluated(measure, input, range).map(|evaluated| evaluated.standing);
+        assert_eq!(standing, expected, "{input} {range}");
     }
 }
 
 #[test]
 fn bounds_are_in_the_unit_of_the_measure() {
-    let shown = |measure, said, range| {
-        let usual = usual(measure, said, range).unwrap();
-        [usual.low, usual.high].map(|bound| bound.map(|bound| bound.to_string()))
+    let bounds = |measure, input, range| {
+        let evaluated = evaluated(measure, input, range).unwrap();
+        [evaluated.low, evaluated.high].map(|bound| bound.map(|bound| bound.to_string()))
     };
     let of = |low: &str, high: &str| [Some(low.to_owned()), Some(high.to_owned())];
-    assert_eq!(shown(Measure::Haemoglobin, "109 g/L", "115-165"), of("11.5", "16.5"));
-    assert_eq!(shown(Measure::Potassium, "4 mmol/L", "3.5-5.1"), of("3.5", "5.1"));
-    assert_eq!(shown(Measure::Lactate, "1 mmol/L", "<2.0"), [None, Some("2.0".to_owned())]);
+    assert_eq!(bounds(Measure::Haemoglobin, "109 g/L", "115-165"), of("11.5", "16.5"));
+    assert_eq!(bounds(Measure::Potassium, "4 mmol/L", "3.5-5.1"), of("3.5", "5.1"));
+    assert_eq!(bounds(Measure::Lactate, "1 mmol/L", "<2.0"), [None, Some("2.0".to_owned())]);
 }

@@ -9,12 +9,10 @@ use schema_types::units::unit_code;
 /// Test cases with physics units whose results do not fit in a 28-digit decimal.
 const TOO_SMALL: [&str; 1] = ["3-128"];
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
 fn cases() -> Vec<Vec<(String, String)>> {
-    let Some(folder) = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from) else {
-        println!("skipped: MEDULLA_CORPUS is not set");
-        return Vec::new();
-    };
+    let folder =
+        PathBuf::from(std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set"));
     let text = std::fs::read_to_string(folder.join("ucum/UcumFunctionalTests.xml")).unwrap();
     text.split("<case ").skip(1).map(|case| attributes(case.split("/>").next().unwrap())).collect()
 }
@@ -33,6 +31,7 @@ fn get<'a>(case: &'a [(String, String)], name: &str) -> Option<&'a str> {
 }
 
 /// Every valid code parses to the same unit.
+#[schema_testing::requires(corpus)]
 #[test]
 fn reads_every_valid_code() {
     let mut wrong = Vec::new();
@@ -55,6 +54,7 @@ fn reads_every_valid_code() {
 }
 
 /// Results are compared at the precision of the expected outcome.
+#[schema_testing::requires(corpus)]
 #[test]
 fn conversions_match_the_official_outcomes() {
     let mut wrong = Vec::new();

@@ -66,11 +66,11 @@ fn constant<'d>(members: &Members<'d>, name: &'d str) -> Result<Constant<'d>, Vi
     let mut stated =
         VALUES.iter().filter_map(|(member, of)| Some((member, of, members.get(member)?)));
     let (Some((member, of, json)), None) = (stated.next(), stated.next()) else {
-        return Err(ViewFault::Wanted("one value, such as valueCode").at(members.place()));
+        return Err(ViewFault::Expected("one value, such as valueCode").at(members.place()));
     };
     let value = value(json, of);
     let value = value
-        .ok_or_else(|| ViewFault::Wanted(expected_format(of)).at(&members.place_of(member)))?;
+        .ok_or_else(|| ViewFault::Expected(expected_format(of)).at(&members.place_of(member)))?;
     Ok(Constant { name, of, value })
 }
 

@@ -20,7 +20,7 @@ pub struct ViewError {
 pub enum ViewFault {
     /// A member is missing or has the wrong format.
     #[error("{0} is needed here")]
-    Wanted(&'static str),
+    Expected(&'static str),
     /// The member is not allowed here.
     #[error("there is no such member here")]
     UnknownMember,

@@ -13,7 +13,7 @@ pub(super) struct Members<'d> {
 impl<'d> Members<'d> {
     pub(super) fn of(value: &'d Value, place: String) -> Result<Self, ViewError> {
         let Value::Object(object) = value else {
-            return Err(ViewFault::Wanted("an object").at(&place));
+            return Err(ViewFault::Expected("an object").at(&place));
         };
         Ok(Self { object, place })
     }
@@ -49,19 +49,19 @@ impl<'d> Members<'d> {
         match self.object.get(name) {
             None => Ok(None),
             Some(Value::String(text)) => Ok(Some(text)),
-            Some(_) => Err(ViewFault::Wanted("text").at(&self.place_of(name))),
+            Some(_) => Err(ViewFault::Expected("text").at(&self.place_of(name))),
         }
     }
 
     pub(super) fn required_text(&self, name: &str) -> Result<&'d str, ViewError> {
-        self.text(name)?.ok_or_else(|| ViewFault::Wanted("text").at(&self.place_of(name)))
+        self.text(name)?.ok_or_else(|| ViewFault::Expected("text").at(&self.place_of(name)))
     }
 
     pub(super) fn flag(&self, name: &str) -> Result<bool, ViewError> {
         match self.object.get(name) {
             None => Ok(false),
             Some(Value::Bool(flag)) => Ok(*flag),
-            Some(_) => Err(ViewFault::Wanted("true or false").at(&self.place_of(name))),
+            Some(_) => Err(ViewFault::Expected("true or false").at(&self.place_of(name))),
         }
     }
 
@@ -73,7 +73,7 @@ impl<'d> Members<'d> {
         match self.object.get(name) {
             None => Ok(Vec::new()),
             Some(Value::Array(entries)) => Ok(entries.iter().enumerate().map(entry).collect()),
-            Some(_) => Err(ViewFault::Wanted("a list").at(&place)),
+            Some(_) => Err(ViewFault::Expected("a list").at(&place)),
         }
     }
 

@@ -87,7 +87,7 @@ impl PendingColumn {
 pub(super) fn view(definition: &Value) -> Result<View, ViewError> {
     let members = Members::of(definition, String::new())?;
     if members.text("resourceType")?.is_some_and(|of| of != "ViewDefinition") {
-        return Err(ViewFault::Wanted("a ViewDefinition").at("resourceType"));
+        return Err(ViewFault::Expected("a ViewDefinition").at("resourceType"));
     }
     members.reject_unknown(&VIEW_MEMBERS)?;
     let name = members.text("name")?;
@@ -121,7 +121,7 @@ pub(super) fn view(definition: &Value) -> Result<View, ViewError> {
 fn check_version(members: &Members<'_>) -> Result<(), ViewError> {
     let (mut is_stated, mut is_ours) = (false, false);
     for (version, place) in members.list("fhirVersion")? {
-        let version = version.as_str().ok_or_else(|| ViewFault::Wanted("text").at(&place))?;
+        let version = version.as_str().ok_or_else(|| ViewFault::Expected("text").at(&place))?;
         is_stated = true;
         is_ours |= VERSIONS.iter().any(|ours| {
             version.strip_prefix(ours).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
@@ -142,7 +142,7 @@ fn columns(drafts: Vec<PendingColumn>) -> Result<Vec<Column>, ViewError> {
         columns.push(Column { name: draft.name, kind, is_collection: draft.is_collection });
     }
     if columns.is_empty() {
-        return Err(ViewFault::Wanted("a column").at("select"));
+        return Err(ViewFault::Expected("a column").at("select"));
     }
     Ok(columns)
 }
@@ -279,7 +279,8 @@ impl Reader<'_> {
                 let mut texts = Vec::new();
                 let mut expressions = Vec::new();
                 for (text, place) in paths {
-                    let text = text.as_str().ok_or_else(|| ViewFault::Wanted("text").at(place))?;
+                    let text =
+                        text.as_str().ok_or_else(|| ViewFault::Expected("text").at(place))?;
                     // Most `repeat` paths are applied to the result of another path, so their input
                     // shape is unknown.
                     expressions.push(self.expression(text, place, &Shape::OPEN)?.0);

@@ -1,12 +1,12 @@
 //! Tests of the OMOP tables: single resources, complete sets checked against the official
 //! constraints, and the public corpus if `MEDULLA_CORPUS` is set.
 
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod clinical;
+mod constraints;
 mod corpus;
 mod drugs;
-mod judge;
 mod people;
 mod set;
 mod sets;

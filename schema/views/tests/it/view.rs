@@ -10,15 +10,11 @@ use std::path::PathBuf;
 use schema_views::view::{Row, View, ViewError};
 use serde_json::Value;
 
-/// Returns the folder of the public test sets, if it is configured.
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-#[expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
-fn corpus() -> Option<PathBuf> {
-    let folder = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if folder.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    folder
+/// Returns the folder of the public test sets.
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root)
 }
 
 /// Returns the concatenated rows of all resources.

@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(
             read(&["04/05/2016", "13/05/2016 7:05"]),
             ["2016-05-04 00:00:00", "2016-05-13 07:05:00"],
-            "one day above 12 tells the order of all"
+            "one day above 12 determines the date order"
         );
         let times = ["4/12/2016 12:00:00 AM", "4/12/2016 2:47:30 pm", "2016-04-12T09:00:00"];
         let expected = ["2016-04-12 00:00:00", "2016-04-12 14:47:30", "2016-04-12 09:00:00"];

@@ -122,7 +122,7 @@ impl Columns {
     pub(super) fn of(names: &csv::StringRecord) -> Option<Self> {
         let plain = |name: &str| name.to_ascii_lowercase().replace([' ', '_', '"', '\u{feff}'], "");
         let names: Vec<String> = names.iter().map(plain).collect();
-        let at = |wanted: &str| names.iter().position(|name| name == wanted);
+        let at = |requested: &str| names.iter().position(|name| name == requested);
         let day = at("activitydate").or(at("activityday")).or(at("sleepday"));
         let hour = at("activityhour");
         let (when, span) = match (day, hour, at("activityminute")) {

@@ -82,8 +82,8 @@ pub(super) fn normalise_name(name: &str) -> String {
 
 /// Returns the member that matches the earliest entry of `names`.
 pub(super) fn first<'a>(members: &'a Map<String, Value>, names: &[&str]) -> Option<&'a Value> {
-    names.iter().find_map(|wanted| {
-        members.iter().find(|(name, _)| normalise_name(name) == *wanted).map(|(_, value)| value)
+    names.iter().find_map(|requested| {
+        members.iter().find(|(name, _)| normalise_name(name) == *requested).map(|(_, value)| value)
     })
 }
 

@@ -219,11 +219,11 @@ fn glucose(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> {
     let epoch = DateTime::default();
     let amount = Amount::Level;
     fact.single = Some(Single { start: epoch, end: epoch, value, unit, amount });
-    let said: &[&str] = match loinc {
+    let consumed: &[&str] = match loinc {
         Some(_) => &["blood_glucose", "specimen_source", "blood_specimen_type"],
         None => &["blood_glucose"],
     };
-    add_remaining_members(&mut fact, body, said)?;
+    add_remaining_members(&mut fact, body, consumed)?;
     Ok(fact)
 }
 
@@ -280,9 +280,13 @@ fn multi_value_fact(schema: &SchemaId, body: &Members) -> Result<Fact, Problem> 
 }
 
 /// Adds the remaining members as components.
-fn add_remaining_members(fact: &mut Fact, body: &Members, said: &[&str]) -> Result<(), Problem> {
+fn add_remaining_members(
+    fact: &mut Fact,
+    body: &Members,
+    consumed: &[&str],
+) -> Result<(), Problem> {
     for (name, value) in body {
-        if HANDLED_MEMBERS.contains(&name.as_str()) || said.contains(&name.as_str()) {
+        if HANDLED_MEMBERS.contains(&name.as_str()) || consumed.contains(&name.as_str()) {
             continue;
         }
         let mut component = json!({ "code": member_code(name) });

@@ -100,7 +100,7 @@ fn steps_of_two_devices_are_not_added() {
     let parts = read(Format::AppleHealth, export(&content.concat()).as_bytes(), Some("1")).unwrap();
     let sums: Vec<&Value> =
         coded(&parts, "55423-8").into_iter().map(|one| &one["valueQuantity"]["value"]).collect();
-    assert_eq!(sums, [90, 150], "what was exported twice counts once");
+    assert_eq!(sums, [90, 150], "duplicate records are counted once");
 }
 
 #[test]

@@ -16,9 +16,10 @@ const OTHERWISE: [(&str, &str); 5] = [
     ("data-point/1.0/shouldPass/empty-body.json", "MED-FILE-006"),
 ];
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn data_points_are_validated_against_their_schemas() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let bytes = unpacked(folder.join("openmhealth-test-data.tar.gz"));
     let mut archive = tar::Archive::new(&bytes[..]);
     let (mut taken, mut refused, mut pieces) = (0, 0, 0);
@@ -54,12 +55,13 @@ fn data_points_are_validated_against_their_schemas() {
     assert_eq!((taken, refused, pieces), (159, 173, 33));
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn apple_health_export_is_aggregated_by_day() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let bytes = unpacked(folder.join("apple-health-shaped-export.xml.gz"));
-    let nobody = read(Format::AppleHealth, &bytes, None).unwrap_err();
-    assert_eq!(nobody.code.as_str(), "MED-FILE-007");
+    let no_patient = read(Format::AppleHealth, &bytes, None).unwrap_err();
+    assert_eq!(no_patient.code.as_str(), "MED-FILE-007");
     let parts = read(Format::AppleHealth, &bytes, Some("4711")).unwrap();
     assert_eq!(left(&parts), [""; 0]);
     let patient = drafts(&parts, "Patient")[0];
@@ -79,9 +81,10 @@ fn apple_health_export_is_aggregated_by_day() {
     assert_eq!((data.split(' ').count(), &data[..15]), (288, "59.4 53.8 58.6 "));
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn fitbit_tables_are_aggregated_by_user_and_day() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     // Each table with its expected Observation count and skipped items.
     let tables: [(&str, usize, &[&str]); 6] = [
         ("dailyActivity", 1_416, &[]),
@@ -100,9 +103,10 @@ fn fitbit_tables_are_aggregated_by_user_and_day() {
 }
 
 /// Compares the defect labels of the corpus with the outcome of each message.
+#[schema_testing::requires(corpus)]
 #[test]
 fn messages_of_a_gateway_are_read_despite_their_defects() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let bytes = unpacked(folder.join("device-gateway-mqtt.ndjson.gz"));
     let text = String::from_utf8(bytes.clone()).unwrap();
     let mut seen = std::collections::BTreeMap::<(String, String), usize>::new();

@@ -17,9 +17,10 @@ const MEASURED: [(&str, &[&str]); 3] = [
     ("temperature-observation.json", &["body-temperature 36.5"]),
 ];
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn device_resources_are_valid_and_map_to_measures() {
-    let Some(folder) = corpus() else { return };
+    let folder = corpus();
     let context = ExtractContext {
         tenant: TenantId::new("test"),
         source: SourceId::new("hub"),

@@ -21,7 +21,7 @@ fn a_table_is_read_however_a_spreadsheet_saved_it() {
     };
     let expected = ["6697", "2030.5"].map(|value| ("2016-04-13".to_owned(), value.to_owned()));
     assert_eq!(facts(plain).1, expected);
-    assert_eq!(facts(windows), facts(plain), "the same things under the same names");
+    assert_eq!(facts(windows), facts(plain), "the same data gets the same resource names");
     assert_eq!(facts(tabs), facts(plain));
 }
 

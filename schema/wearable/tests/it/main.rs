@@ -1,8 +1,7 @@
 //! Tests of the wearable formats with realistic files, and with the public corpus if
 //! `MEDULLA_CORPUS` is set.
 
-#![expect(clippy::print_stdout, reason = "what was skipped is for whoever runs the test")]
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod apple;
 mod corpus;
@@ -21,13 +20,10 @@ use schema_types::time::Timestamp;
 use schema_wearable::{Person, read_of};
 use serde_json::Value;
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus() -> Option<PathBuf> {
-    let folder = std::env::var("MEDULLA_CORPUS").ok().map(PathBuf::from);
-    if folder.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    folder.map(|folder| folder.join("wearables"))
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root).join("wearables")
 }
 
 fn unpacked(path: PathBuf) -> Vec<u8> {

@@ -58,8 +58,8 @@ fn message_time_and_device_are_parsed() {
         let refused = message(payload.as_bytes(), Some("m")).unwrap_err();
         assert_eq!(refused.code.as_str(), code, "{payload}");
     }
-    let nobody = message(br#"{"hr":80}"#, None).unwrap_err();
-    assert_eq!(nobody.place, "device");
+    let no_patient = message(br#"{"hr":80}"#, None).unwrap_err();
+    assert_eq!(no_patient.place, "device");
 }
 
 #[test]

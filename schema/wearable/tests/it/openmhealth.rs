@@ -59,10 +59,12 @@ fn many_values_in_a_day_become_a_series() {
 fn invalid_points_do_not_affect_valid_ones() {
     let mut wrong = point("2", "ada", 2, 61);
     wrong["body"]["heart_rate"]["unit"] = json!("Hz");
-    let nobody = point("3", "", 3, 62);
+    let no_user = point("3", "", 3, 62);
     let other = point("4", "bob", 4, 63);
-    let text =
-        format!("{}\n{wrong}\n{{\"header\":\n{nobody}\n{other}\n{{\"hea", point("1", "ada", 1, 60));
+    let text = format!(
+        "{}\n{wrong}\n{{\"header\":\n{no_user}\n{other}\n{{\"hea",
+        point("1", "ada", 1, 60)
+    );
     let parts = read(Format::OpenMHealth, text.as_bytes(), None).unwrap();
     assert_eq!(parts.len(), 3, "a part for each user, and one for the skipped points");
     assert_eq!(drafts(&parts, "Observation").len(), 2);
@@ -74,7 +76,7 @@ fn invalid_points_do_not_affect_valid_ones() {
     ];
     assert_eq!(left(&parts), expected);
     let bytes = std::str::from_utf8(parts[1].bytes.expose()).unwrap();
-    assert_eq!(bytes.trim(), other.to_string(), "each keeps what is about them");
+    assert_eq!(bytes.trim(), other.to_string(), "each part contains only its user's data");
 }
 
 #[test]

@@ -33,5 +33,5 @@ fn watch_measurement_triggers_no_ward_alert() {
     let mut heart = coded(&parts, "8867-4")[0].clone();
     assert_eq!(measured(&heart), None);
     heart.as_object_mut().unwrap().shift_remove("meta");
-    assert!(measured(&heart).is_some(), "the same of a nurse");
+    assert!(measured(&heart).is_some(), "the same values measured by a nurse");
 }

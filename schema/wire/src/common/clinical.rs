@@ -153,8 +153,8 @@ pub(crate) fn read_abnormality(number: u8) -> Result<Abnormality, WireError> {
     variant_at_index(Abnormality::ALL, number, "abnormality")
 }
 
-fn variant_index<T: PartialEq>(all: &[T], wanted: T) -> u8 {
-    let place = all.iter().position(|one| *one == wanted);
+fn variant_index<T: PartialEq>(all: &[T], requested: T) -> u8 {
+    let place = all.iter().position(|one| *one == requested);
     place.and_then(|place| u8::try_from(place).ok()).expect("every variant is listed in ALL")
 }
 

@@ -60,9 +60,11 @@ pub fn encode_outbox(record: &OutboxRecord) -> Vec<u8> {
         builder.set_at_unix_micros(record.at.unix_micros());
         let notice = builder.init_notice();
         match &record.notice {
-            StoredNotice::Patient(told) => patient::write_notice(notice.init_patient(), told),
-            StoredNotice::Device(told) => device::write_notice(notice.init_device(), told),
-            StoredNotice::Facility(told) => facility::write_notice(notice.init_facility(), told),
+            StoredNotice::Patient(payload) => patient::write_notice(notice.init_patient(), payload),
+            StoredNotice::Device(payload) => device::write_notice(notice.init_device(), payload),
+            StoredNotice::Facility(payload) => {
+                facility::write_notice(notice.init_facility(), payload)
+            }
         }
     })
 }
@@ -77,9 +79,9 @@ pub fn decode_outbox(bytes: &[u8]) -> Result<OutboxRecord, WireError> {
         let notice = reader.get_notice().which();
         let notice = match notice.map_err(WireError::not_in_schema("notice"))? {
             Which::Unset(()) => return Err(WireError::Unset("notice")),
-            Which::Patient(told) => StoredNotice::Patient(patient::read_notice(told?)?),
-            Which::Device(told) => StoredNotice::Device(device::read_notice(told?)?),
-            Which::Facility(told) => StoredNotice::Facility(facility::read_notice(told?)?),
+            Which::Patient(payload) => StoredNotice::Patient(patient::read_notice(payload?)?),
+            Which::Device(payload) => StoredNotice::Device(device::read_notice(payload?)?),
+            Which::Facility(payload) => StoredNotice::Facility(facility::read_notice(payload?)?),
         };
         Ok(OutboxRecord {
             sender: read_entity(reader.get_sender())?,

@@ -100,10 +100,10 @@ pub(super) fn write_handled(
             (0..count).zip(steps).for_each(|(at, step)| write_step(list.reborrow().get(at), step));
         }
         AlertHandling::Told { call, delivered } => {
-            let mut told = builder.init_told();
-            told.set_number(*call);
+            let mut reported = builder.init_told();
+            reported.set_number(*call);
             let outcome = if *delivered { CallOutcome::Delivered } else { CallOutcome::Failed };
-            told.set_outcome(call_outcome(outcome));
+            reported.set_outcome(call_outcome(outcome));
         }
     }
 }
@@ -126,10 +126,10 @@ pub(super) fn read_handled(
         Which::Unmuted(()) => AlertHandling::Unmuted,
         Which::Called(()) => AlertHandling::Called,
         Which::Listed(steps) => AlertHandling::Listed { steps: read_list(steps, read_step)? },
-        Which::Told(told) => {
-            let told = told?;
-            let delivered = read_call_outcome(told.get_outcome())? == CallOutcome::Delivered;
-            AlertHandling::Told { call: told.get_number(), delivered }
+        Which::Told(reported) => {
+            let reported = reported?;
+            let delivered = read_call_outcome(reported.get_outcome())? == CallOutcome::Delivered;
+            AlertHandling::Told { call: reported.get_number(), delivered }
         }
     };
     Ok(PatientEvent::AlertHandled {

@@ -39,7 +39,7 @@ fn published_bytes_decode_to_the_same_values() {
             newest = Some(bytes);
             assert!(names.insert(named(versions)), "{} is used twice", sample.name);
         }
-        let is_current = newest.is_some_and(|bytes| sample.judge(&bytes).is_ok());
+        let is_current = newest.is_some_and(|bytes| sample.verify(&bytes).is_ok());
         if !is_current && is_update() {
             let name = named(versions + 1);
             fs::create_dir_all(folder()).unwrap();
@@ -62,10 +62,10 @@ fn published_bytes_decode_to_the_same_values() {
 #[test]
 fn a_changed_golden_file_is_caught() {
     for sample in samples::all() {
-        sample.judge(&sample.encoded).unwrap();
+        sample.verify(&sample.encoded).unwrap();
         let mut changed = sample.encoded.clone();
         *changed.last_mut().unwrap() ^= 1;
-        assert!(sample.judge(&changed).is_err(), "{}", sample.name);
+        assert!(sample.verify(&changed).is_err(), "{}", sample.name);
     }
 }
 
@@ -95,7 +95,7 @@ fn published_registry_entries_keep_their_numbers() {
         fs::write(&path, &published).unwrap();
     }
     for line in published.lines() {
-        assert!(words.iter().any(|word| word == line), "stored records still say: {line}");
+        assert!(words.iter().any(|word| word == line), "stored records still depend on: {line}");
     }
     let fresh: Vec<_> = words.iter().filter(|word| !is_published(&published, word)).collect();
     assert!(fresh.is_empty(), "run this test with MEDULLA_UPDATE_GOLDEN=1 to publish {fresh:?}");

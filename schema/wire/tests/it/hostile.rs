@@ -45,7 +45,7 @@ fn struct_pointer(offset: u64, data_words: u64, pointers: u64) -> u64 {
 }
 
 /// Returns a pointer to a list of zero-sized structs, and the tag with their count.
-fn list_of_nothing(count: u64) -> [u64; 2] {
+fn list_of_void(count: u64) -> [u64; 2] {
     [1 | (7 << 32), count << 2]
 }
 
@@ -53,7 +53,7 @@ fn list_of_nothing(count: u64) -> [u64; 2] {
 fn helpers_rebuild_encoded_records() {
     for sample in samples::all() {
         let rebuilt = stored_as(&sample.encoded, &words(&sample.encoded));
-        let reason = sample.judge(&rebuilt).unwrap_err();
+        let reason = sample.verify(&rebuilt).unwrap_err();
         assert!(reason.contains("the bytes differ"), "{reason}");
     }
 }
@@ -62,12 +62,12 @@ fn helpers_rebuild_encoded_records() {
 fn truncated_records_are_rejected() {
     for sample in samples::all() {
         for length in 0..sample.encoded.len() {
-            let reason = sample.judge(&sample.encoded[..length]).unwrap_err();
+            let reason = sample.verify(&sample.encoded[..length]).unwrap_err();
             assert!(!reason.contains("decoded"), "{reason} after {length} bytes");
         }
         let mut longer = sample.encoded.clone();
         longer.push(0);
-        assert!(sample.judge(&longer).unwrap_err().contains("1 bytes follow"));
+        assert!(sample.verify(&longer).unwrap_err().contains("1 bytes follow"));
     }
 }
 
@@ -121,7 +121,7 @@ fn decompression_bombs_are_rejected_lim_1() {
     assert!(device::decode_state(&zeros).is_err());
     // Zero-sized gap entries: a moderate number is allowed, a huge number is not.
     for (count, is_allowed) in [(60_000, true), (1 << 20, false), ((1 << 29) - 1, false)] {
-        let [list, tag] = list_of_nothing(count);
+        let [list, tag] = list_of_void(count);
         let message = stored(&[struct_pointer(0, 0, 3), 0, 0, list, tag]);
         let decoded = device::decode_state(&message);
         assert_eq!(decoded.is_ok(), is_allowed, "{count}");
@@ -179,9 +179,9 @@ fn errors_do_not_show_content_phi_1() {
                 continue;
             };
             refused += 1;
-            let shown = format!("{error} {error:?}");
+            let error_text = format!("{error} {error:?}");
             for content in ["Sample", "700001", "Main Street", "clear", "PID", "LAB"] {
-                assert!(!shown.contains(content), "{}: {shown}", sample.name);
+                assert!(!error_text.contains(content), "{}: {error_text}", sample.name);
             }
         }
     }

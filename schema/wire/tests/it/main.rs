@@ -1,5 +1,5 @@
 //! Integration tests of the storage encoding.
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail like tests")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod golden;
 mod hostile;

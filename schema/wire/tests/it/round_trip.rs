@@ -93,10 +93,10 @@ fn stored_text_of(value: Decimal) -> String {
     };
     let decoded = patient::decode_event(&patient::encode_event(&resource)).unwrap();
     let PatientEvent::ObservationRecorded { observation, .. } = decoded else {
-        panic!("another event came back");
+        panic!("the event changed in the round trip");
     };
     let ObservationValue::Quantity(quantity) = observation.value else {
-        panic!("another value came back");
+        panic!("the value changed in the round trip");
     };
     quantity.value.to_string()
 }

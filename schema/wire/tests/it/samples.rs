@@ -27,15 +27,15 @@ pub(crate) struct Sample {
     pub(crate) encoded: Vec<u8>,
     /// The index of its decoder in the fuzz entry point.
     pub(crate) decoder: u8,
-    judge: OfBytes<Result<(), String>>,
+    verify: OfBytes<Result<(), String>>,
     decode: OfBytes<Result<(), String>>,
     refuse: OfBytes<Option<WireError>>,
 }
 
 impl Sample {
     /// Checks that `bytes` decode to exactly this value and re-encode to the same bytes.
-    pub(crate) fn judge(&self, bytes: &[u8]) -> Result<(), String> {
-        (self.judge)(bytes).map_err(|reason| format!("{}: {reason}", self.name))
+    pub(crate) fn verify(&self, bytes: &[u8]) -> Result<(), String> {
+        (self.verify)(bytes).map_err(|reason| format!("{}: {reason}", self.name))
     }
 
     /// Checks that `bytes`, written by an earlier release, decode to exactly this value.
@@ -70,7 +70,7 @@ where
         }
         Ok(decoded)
     };
-    let judge = {
+    let verify = {
         let decode = decode.clone();
         move |bytes: &[u8]| {
             if (codec.encode)(&decode(bytes)?) != bytes {
@@ -84,7 +84,7 @@ where
         name: name.to_owned(),
         encoded,
         decoder: codec.decoder,
-        judge: Box::new(judge),
+        verify: Box::new(verify),
         decode: Box::new(move |bytes| decode(bytes).map(drop)),
         refuse: Box::new(refuse),
     }

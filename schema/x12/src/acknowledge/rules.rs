@@ -15,7 +15,7 @@ struct Required {
     /// The segment that starts the loop, with the element position and code that identify it.
     begins: (&'static str, usize, &'static str),
     /// The required segment, as `NAME` or `NAME*CODE`. `|` separates alternatives.
-    wanted: &'static str,
+    expected: &'static str,
     /// The segments that may precede it in the loop.
     before: &'static str,
 }
@@ -23,10 +23,10 @@ struct Required {
 const fn required(
     transaction: &'static str,
     begins: (&'static str, usize, &'static str),
-    wanted: &'static str,
+    expected: &'static str,
     before: &'static str,
 ) -> Required {
-    Required { transaction, begins, wanted, before }
+    Required { transaction, begins, expected, before }
 }
 
 const CLAIM_HEAD: &str = "DTP CL1 DN1 DN2 PWK CN1 AMT REF K3 NTE CR1 CR2 CRC";
@@ -115,7 +115,7 @@ fn missing(set: &Set<'_>) -> Vec<Fault> {
     let rules: Vec<&Required> = REQUIRED
         .iter()
         .filter(|rule| rule.transaction == set.kind())
-        .filter(|rule| rule.wanted != "HI" || needs_diagnosis)
+        .filter(|rule| rule.expected != "HI" || needs_diagnosis)
         .collect();
     let mut found = Vec::new();
     for (at, begin) in set.segments.iter().enumerate() {
@@ -130,18 +130,18 @@ fn missing(set: &Set<'_>) -> Vec<Fault> {
                 let length = rest.iter().take_while(|next| !ends(name, next)).count();
                 rest.get(..length).unwrap_or_default()
             });
-            if rule.wanted.split('|').any(|one| has(own, one)) {
+            if rule.expected.split('|').any(|one| has(own, one)) {
                 continue;
             }
             let is_before =
                 |one: &&Segment<'_>| rule.before.split(' ').any(|name| name == one.name());
             // A missing `LX` has no fixed position in the loop, so it is reported at the loop's
             // end.
-            let before = match rule.wanted {
+            let before = match rule.expected {
                 "LX" => own.len(),
                 _ => own.iter().take_while(is_before).count(),
             };
-            let segment = rule.wanted.split(['*', '|']).next().unwrap_or_default().to_owned();
+            let segment = rule.expected.split(['*', '|']).next().unwrap_or_default().to_owned();
             found.push(Fault {
                 segment,
                 number: begin.number + before + 1,
@@ -166,8 +166,8 @@ fn ends(begin: &str, next: &Segment<'_>) -> bool {
     ends.contains(&next.name())
 }
 
-fn has(segments: &[Segment<'_>], wanted: &str) -> bool {
-    let (name, code) = wanted.split_once('*').unwrap_or((wanted, ""));
+fn has(segments: &[Segment<'_>], expected: &str) -> bool {
+    let (name, code) = expected.split_once('*').unwrap_or((expected, ""));
     segments.iter().any(|one| one.name() == name && (code.is_empty() || one.at(1) == code))
 }
 

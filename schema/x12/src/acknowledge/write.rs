@@ -115,21 +115,23 @@ fn write_group_ack(
     let functional = if at(1).is_empty() { functional_code(sets) } else { at(1) };
     let answered = if at(6).is_empty() { "0" } else { at(6) };
     text.add(&["AK1", functional, answered, if is_old { "" } else { guide }]);
-    for judged in sets {
-        write_set_ack(text, judged, is_old);
+    for validated in sets {
+        write_set_ack(text, validated, is_old);
     }
-    let said = super::envelope::group(group, sets);
-    let mut ak9 = vec!["AK9".to_owned(), code(said.verdict).to_owned()];
-    ak9.extend([said.included, sets.len(), said.accepted].map(|count| count.to_string()));
-    ak9.extend(said.codes.iter().take(CODES_MAX).map(|code| (*code).to_owned()));
+    let group_result = super::envelope::group(group, sets);
+    let mut ak9 = vec!["AK9".to_owned(), code(group_result.verdict).to_owned()];
+    ak9.extend(
+        [group_result.included, sets.len(), group_result.accepted].map(|count| count.to_string()),
+    );
+    ak9.extend(group_result.codes.iter().take(CODES_MAX).map(|code| (*code).to_owned()));
     text.add(&ak9.iter().map(String::as_str).collect::<Vec<_>>());
     let count = text.count - begin + 1;
     text.add(&["SE", &count.to_string(), &set_number]);
     text.add(&["GE", "1", &number]);
 }
 
-fn write_set_ack(text: &mut Text, judged: &ValidatedSet<'_>, is_old: bool) {
-    let ValidatedSet { set, verdict, codes, faults } = judged;
+fn write_set_ack(text: &mut Text, validated: &ValidatedSet<'_>, is_old: bool) {
+    let ValidatedSet { set, verdict, codes, faults } = validated;
     let control = set.segments.first().map_or("", |st| st.at(2));
     text.add(&["AK2", set.kind(), control, if is_old { "" } else { set.guide() }]);
     let names = if is_old { ["AK3", "AK4", "AK5"] } else { ["IK3", "IK4", "IK5"] };

@@ -104,7 +104,7 @@ fn bill(parts: &Parts<'_>, found: &mut Vec<Value>) {
 
 /// Returns ambulance transport information: patient weight, reason and distance.
 fn transport(cr1: &Segment<'_>) -> Vec<Value> {
-    let told = |category: &str, name: &str, value: Value| {
+    let supporting_info = |category: &str, name: &str, value: Value| {
         let category = concept(systems::CARIN_INFORMATION, category, "");
         (!value.is_null()).then(|| json!({ "category": category, name: value }))
     };
@@ -112,9 +112,9 @@ fn transport(cr1: &Segment<'_>) -> Vec<Value> {
     let reason = cr1.at(4);
     let reason = if reason.is_empty() { Value::Null } else { json!(reason) };
     let found = [
-        told("patientweight", "valueQuantity", quantity(1)),
-        told("ambulancetransportreason", "valueString", reason),
-        told("transportationdistance", "valueQuantity", quantity(5)),
+        supporting_info("patientweight", "valueQuantity", quantity(1)),
+        supporting_info("ambulancetransportreason", "valueString", reason),
+        supporting_info("transportationdistance", "valueQuantity", quantity(5)),
     ];
     found.into_iter().flatten().collect()
 }

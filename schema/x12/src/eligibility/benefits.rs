@@ -27,18 +27,18 @@ pub(super) fn benefits<'a>(
     segments: &'a [Segment<'a>],
 ) -> BenefitSummary<'a> {
     let (_, found) = split_loops(segments, |segment| segment.name() == "EB");
-    let mut told = BenefitSummary { items: Vec::new(), in_force: None, plan: "" };
+    let mut summary = BenefitSummary { items: Vec::new(), in_force: None, plan: "" };
     for own in found {
         let Some(eb) = own.first() else { continue };
         // The active or inactive status can be given for the entire plan or for one of its
         // services.
         match eb.at(1) {
-            "1" | "2" | "3" | "4" | "5" => told.in_force = Some(true),
-            "6" | "7" | "8" => told.in_force = told.in_force.or(Some(false)),
+            "1" | "2" | "3" | "4" | "5" => summary.in_force = Some(true),
+            "6" | "7" | "8" => summary.in_force = summary.in_force.or(Some(false)),
             _ => {}
         }
-        if told.plan.is_empty() {
-            told.plan = eb.at(5);
+        if summary.plan.is_empty() {
+            summary.plan = eb.at(5);
         }
         let item = item(context, shelf, own, eb);
         let kinds: Vec<&str> = eb.repeats(3).collect();
@@ -48,16 +48,16 @@ pub(super) fn benefits<'a>(
             if one["productOrService"].is_null() {
                 one["category"] = text_concept("The plan as a whole");
             }
-            told.items.push(one);
+            summary.items.push(one);
             continue;
         }
         for kind in kinds {
             let mut one = item.clone();
             one["category"] = concept(systems::SERVICE_TYPE, kind, service(kind));
-            told.items.push(one);
+            summary.items.push(one);
         }
     }
-    told
+    summary
 }
 
 fn item(

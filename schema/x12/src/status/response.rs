@@ -28,13 +28,14 @@ impl ClaimStatusLoop<'_> {
         let provider = self.provider.map(|party| shelf.provider(context, party));
         let claim = self.claim();
         let outcome = display_text::outcome(stc.part(1, 1));
-        let told: Vec<Value> = head
+        let reported: Vec<Value> = head
             .iter()
             .filter(|segment| segment.name() == "STC")
             .flat_map(|segment| statuses(context, segment))
             .collect();
         let is_error = outcome == "error";
-        let errors = told.iter().filter(|_| is_error).map(|one| json!({ "code": one["reason"] }));
+        let errors =
+            reported.iter().filter(|_| is_error).map(|one| json!({ "code": one["reason"] }));
         let day = context.span_of("D8", stc.at(2));
         let number = self.claim_number();
         let number = if number.is_empty() { self.trace() } else { number };
@@ -56,7 +57,7 @@ impl ClaimStatusLoop<'_> {
             "request": claim,
             "outcome": outcome,
             "disposition": display_text::status(stc.part(1, 1), stc.part(1, 2)),
-            "adjudication": told,
+            "adjudication": reported,
             "addItem": lines.iter().filter_map(|line| add_item(context, line)).collect::<Vec<_>>(),
             "payment": payment(context, stc),
             "error": errors.collect::<Vec<_>>(),

@@ -38,9 +38,9 @@ impl<'a> Claims<'a> {
         }
         // A response received before its claim may reference a different claim with the same
         // number.
-        let said = text(target, "/identifier/value");
-        let said = if said.is_empty() { number(answer) } else { said };
-        let Some(same) = self.by_number.get(said).filter(|_| !said.is_empty()) else {
+        let reported = text(target, "/identifier/value");
+        let reported = if reported.is_empty() { number(answer) } else { reported };
+        let Some(same) = self.by_number.get(reported).filter(|_| !reported.is_empty()) else {
             return linked;
         };
         if let [only] = same.as_slice() {
@@ -53,8 +53,8 @@ impl<'a> Claims<'a> {
             let mut parties = ["/patient/reference", "/provider/reference"].into_iter();
             overlap(answer, claim) != Some(false)
                 && parties.all(|pointer| {
-                    let said = text(answer, pointer);
-                    said.is_empty() || said == text(claim, pointer)
+                    let reported = text(answer, pointer);
+                    reported.is_empty() || reported == text(claim, pointer)
                 })
         };
         let mut fitting = same.iter().copied().filter(fits);

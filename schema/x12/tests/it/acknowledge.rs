@@ -22,12 +22,12 @@ fn answers(text: &str) -> Vec<X12Acknowledgement> {
 }
 
 /// Returns the verdict and the acknowledgement's segments from AK1 to AK9, plus any TA1.
-fn said(text: &str) -> (Verdict, Vec<String>) {
+fn ack_summary(text: &str) -> (Verdict, Vec<String>) {
     let answer = answers(text).remove(0);
     let lines = answer.text.expose().lines().map(|line| line.trim_end_matches('~').to_owned());
-    let is_said =
+    let is_reported =
         |line: &String| ["AK", "IK", "CTX", "TA1"].iter().any(|name| line.starts_with(name));
-    (answer.verdict, lines.filter(is_said).collect())
+    (answer.verdict, lines.filter(is_reported).collect())
 }
 
 #[test]
@@ -54,7 +54,7 @@ IEA*1*000000005~
 #[test]
 fn ta1_is_sent_when_requested() {
     let text = file("HC", "005010X222A1", CLAIM).replace("000000042*0*T", "000000042*1*T");
-    assert_eq!(said(&text).1[0], "TA1*000000042*261201*1200*A*000");
+    assert_eq!(ack_summary(&text).1[0], "TA1*000000042*261201*1200*A*000");
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn envelope_mismatches_are_reported_with_their_codes() {
         ("IEA*1*000000042~\n", "", Verdict::AcceptedWithErrors, "TA1*000000042*261201*1200*R*023"),
     ];
     for (from, to, verdict, expected) in cases {
-        let (found, lines) = said(&plain.replace(from, to));
+        let (found, lines) = ack_summary(&plain.replace(from, to));
         assert_eq!(found, verdict, "{to}");
         assert!(lines.iter().any(|line| line == expected), "{to}: {lines:?}");
     }
@@ -118,7 +118,7 @@ fn invalid_segments_and_elements_are_reported_with_their_codes() {
     ];
     for (from, to, expected) in cases {
         let text = file("HC", "005010X222A1", CLAIM).replace(from, to);
-        let (_, lines) = said(&text);
+        let (_, lines) = ack_summary(&text);
         let inner = &lines[2..lines.len() - 1];
         assert_eq!(inner, expected, "{to}");
     }
@@ -131,11 +131,11 @@ fn one_of_two_transactions_is_accepted() {
     let end = plain.find("GE*1").unwrap();
     let second = plain[begin..end].replace("*0001", "*0002").replace("SE*14", "SE*99");
     let text = format!("{}{second}GE*2*7~\nIEA*1*000000042~\n", &plain[..end]);
-    let (verdict, lines) = said(&text);
+    let (verdict, lines) = ack_summary(&text);
     assert_eq!(verdict, Verdict::PartlyAccepted);
     assert_eq!(lines.last().unwrap(), "AK9*P*2*2*1");
     let twice = text.replace("*0002", "*0001");
-    assert!(said(&twice).1.contains(&"IK5*R*4*23".to_owned()));
+    assert!(ack_summary(&twice).1.contains(&"IK5*R*4*23".to_owned()));
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn acks_are_not_acknowledged_and_rejections_are_reported() {
 
 #[test]
 fn other_transactions_are_not_supported() {
-    let (verdict, lines) = said(&file("PO", "005010", "BEG*00*SA*1"));
+    let (verdict, lines) = ack_summary(&file("PO", "005010", "BEG*00*SA*1"));
     assert_eq!(verdict, Verdict::Rejected);
     assert!(lines.contains(&"IK5*R*1".to_owned()), "{lines:?}");
 }

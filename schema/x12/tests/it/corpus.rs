@@ -2,25 +2,22 @@
 //! `MEDULLA_CORPUS`.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use schema_conversion::Part;
 use serde_json::Value;
 
 use crate::{errors, reading};
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-pub(crate) fn corpus() -> Option<PathBuf> {
-    let found = std::env::var("MEDULLA_CORPUS").ok().map(|folder| Path::new(&folder).join("x12"));
-    if found.is_none() {
-        println!("skipped: MEDULLA_CORPUS is not set");
-    }
-    found
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+pub(crate) fn corpus() -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root).join("x12")
 }
 
 /// Returns every corpus file with its relative path.
 pub(crate) fn files() -> Vec<(String, Vec<u8>)> {
-    let Some(corpus) = corpus() else { return Vec::new() };
+    let corpus = corpus();
     let (mut folders, mut found) = (vec![corpus.clone()], Vec::new());
     while let Some(folder) = folders.pop() {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
@@ -67,6 +64,7 @@ fn summary(part: &Part) -> String {
     format!("{kind} {}", values.join(" "))
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn every_file_converts_to_the_expected_summary() {
     let mut found = String::new();
@@ -82,15 +80,14 @@ fn every_file_converts_to_the_expected_summary() {
             found += &format!("  {}\n", summary(part));
         }
     }
-    if !found.is_empty() {
-        let expected = include_str!("corpus.txt");
-        for (line, expected) in found.lines().zip(expected.lines()) {
-            assert_eq!(line, expected);
-        }
-        assert_eq!(found.lines().count(), expected.lines().count());
+    let expected = include_str!("corpus.txt");
+    for (line, expected) in found.lines().zip(expected.lines()) {
+        assert_eq!(line, expected);
     }
+    assert_eq!(found.lines().count(), expected.lines().count());
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn part_can_be_reparsed_from_its_own_bytes() {
     for (name, bytes) in files() {
@@ -109,15 +106,16 @@ fn part_can_be_reparsed_from_its_own_bytes() {
     }
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn acknowledgement_matches_the_one_in_the_corpus() {
-    let read = |wanted: &str| files().into_iter().find(|(name, _)| name == wanted);
-    let Some((_, sent)) = read("pyx12/834_ls_le_ls.txt") else { return };
+    let read = |requested: &str| files().into_iter().find(|(name, _)| name == requested);
+    let (_, sent) = read("pyx12/834_ls_le_ls.txt").unwrap();
     let (_, expected) = read("pyx12/834_ls_le_ls_5010.999.txt").unwrap();
     let own = schema_x12::acknowledge(&sent, &reading(), 1).unwrap();
-    let says = |text: &str| -> Vec<String> {
+    let ack_lines = |text: &str| -> Vec<String> {
         let lines = text.lines().map(str::to_owned);
         lines.filter(|line| line.starts_with("AK") || line.starts_with("IK")).collect()
     };
-    assert_eq!(says(own[0].text.expose()), says(&String::from_utf8(expected).unwrap()));
+    assert_eq!(ack_lines(own[0].text.expose()), ack_lines(&String::from_utf8(expected).unwrap()));
 }

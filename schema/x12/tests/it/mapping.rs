@@ -235,8 +235,8 @@ fn prior_authorisation_request_and_response_are_linked() {
     let response = resource(&answered[0], "ClaimResponse");
     let places = ["/outcome", "/preAuthRef", "/disposition"];
     assert_eq!(at(&response, &places), ["complete", "AUTH9", "Granted"]);
-    let asked = &parts[0].drafts.last().unwrap().name;
-    assert_eq!(response["request"]["reference"], schema_conversion::link("Claim", asked));
+    let request_name = &parts[0].drafts.last().unwrap().name;
+    assert_eq!(response["request"]["reference"], schema_conversion::link("Claim", request_name));
 }
 
 #[test]

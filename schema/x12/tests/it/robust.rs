@@ -109,9 +109,18 @@ impl Numbers {
 
 #[test]
 fn fuzz_smoke_corrupt_input_never_panics() {
+    read_corrupted(vec![claims(&["10.00", "20.00"]).into_bytes()]);
+}
+
+#[schema_testing::requires(corpus)]
+#[test]
+fn fuzz_smoke_corrupt_corpus_never_panics() {
+    read_corrupted(files().into_iter().map(|(_, bytes)| bytes).collect());
+}
+
+/// Reads randomly corrupted copies of each source, and checks that all output is valid FHIR.
+fn read_corrupted(sources: Vec<Vec<u8>>) {
     let mut numbers = Numbers(7);
-    let mut sources: Vec<Vec<u8>> = files().into_iter().map(|(_, bytes)| bytes).collect();
-    sources.push(claims(&["10.00", "20.00"]).into_bytes());
     let mut wrong = std::collections::BTreeSet::new();
     for source in sources {
         for _ in 0..4 {

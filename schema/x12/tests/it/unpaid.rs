@@ -60,12 +60,12 @@ fn payment(claims: &str) -> String {
     file("HP", "005010X221A1", &format!("{PAYMENT}\n{claims}"))
 }
 
-fn told(found: &[Unpaid]) -> Vec<(String, UnpaidReason, String, String, String)> {
-    let told = |one: &Unpaid| {
+fn summarise(found: &[Unpaid]) -> Vec<(String, UnpaidReason, String, String, String)> {
+    let summarise = |one: &Unpaid| {
         let reasons = one.reasons.join("; ");
         (one.number.clone(), one.why, one.since.clone(), one.amount.clone(), reasons)
     };
-    found.iter().map(told).collect()
+    found.iter().map(summarise).collect()
 }
 
 fn row(
@@ -113,7 +113,7 @@ fn each_claim_reports_its_outstanding_amount_and_reason() {
         row("PATIENT", UnpaidReason::PatientOwes, day, "50.00", "Deductible"),
         row("BACK", UnpaidReason::Denied, day, "60.00", "The payer reversed its payment"),
     ];
-    let mut found = told(&unpaid(&stored(&files)));
+    let mut found = summarise(&unpaid(&stored(&files)));
     found.sort_by_key(|one| expected.iter().position(|row| row.0 == one.0));
     assert_eq!(found, expected);
 }
@@ -180,7 +180,7 @@ fn secondary_payer_determines_the_remaining_amount() {
     ));
     let found = unpaid(&stored(&[claim("C1", "100.00", ""), first, second]));
     let expected = [row("C1", UnpaidReason::PatientOwes, "2026-12-15", "5.00", "Co-payment")];
-    assert_eq!(told(&found), expected);
+    assert_eq!(summarise(&found), expected);
 }
 
 #[test]
@@ -191,5 +191,8 @@ fn prior_payer_payment_is_not_a_response_from_the_next_payer() {
          NM1*PR*2*FIRST*****PI*P0~\nLX*1~",
     );
     let found = unpaid(&stored(&[second]));
-    assert_eq!(told(&found), [row("C1", UnpaidReason::NeverAnswered, "2026-11-01", "40.00", "")]);
+    assert_eq!(
+        summarise(&found),
+        [row("C1", UnpaidReason::NeverAnswered, "2026-11-01", "40.00", "")]
+    );
 }

@@ -140,13 +140,13 @@ fn part<'s, 'a>(items: Items<'s, 'a>, from: usize, to: usize) -> Items<'s, 'a> {
 }
 
 impl<'s, 'a> Invocation<'_, 's, 'a> {
-    fn has_boolean(&self, items: &[Item<'a>], wanted: bool) -> Result<bool, PathError> {
+    fn has_boolean(&self, items: &[Item<'a>], expected: bool) -> Result<bool, PathError> {
         let mut is_there = false;
         for item in items {
             if system(item) != System::Boolean {
                 return Err(self.wrong("true or false"));
             }
-            is_there |= truth(std::slice::from_ref(item), self.at)? == Some(wanted);
+            is_there |= truth(std::slice::from_ref(item), self.at)? == Some(expected);
         }
         Ok(is_there)
     }
@@ -191,7 +191,7 @@ impl<'s, 'a> Invocation<'_, 's, 'a> {
         Ok(sum)
     }
 
-    fn extreme(&self, items: &[Item<'a>], wanted: Ordering) -> Result<Items<'s, 'a>, PathError> {
+    fn extreme(&self, items: &[Item<'a>], expected: Ordering) -> Result<Items<'s, 'a>, PathError> {
         let mut best: Option<&Item<'a>> = None;
         for item in items {
             let Some(known) = best else {
@@ -199,7 +199,7 @@ impl<'s, 'a> Invocation<'_, 's, 'a> {
                 continue;
             };
             match compare(item, known) {
-                Ok(Some(order)) if order == wanted => best = Some(item),
+                Ok(Some(order)) if order == expected => best = Some(item),
                 Ok(Some(_)) => {}
                 Ok(None) => return Ok(Cow::Borrowed(&[])),
                 Err(_) => return Err(self.fault(PathFault::WrongType("values of one type"))),

@@ -95,8 +95,9 @@ pub(super) const FUNCTIONS: &[Function] = &[
     function("getReferenceKey", (0, 1), |call, items| {
         let Some(item) = single(&items, call.at)? else { return Ok(Cow::Borrowed(&[])) };
         let target = reference(item).and_then(target);
-        let wanted = call.call.of.and_then(|of| of.fhir).map(model::Model::name);
-        let target = target.filter(|(of, _)| wanted.is_none_or(|wanted| wanted == of.name()));
+        let requested = call.call.of.and_then(|of| of.fhir).map(model::Model::name);
+        let target =
+            target.filter(|(of, _)| requested.is_none_or(|requested| requested == of.name()));
         Ok(one(target.map(|(of, id)| Item::String(format!("{}/{id}", of.name()).into()))))
     }),
 ];
@@ -127,14 +128,14 @@ fn target(address: &str) -> Option<(&'static model::Model, &str)> {
 
 impl<'s, 'a> Invocation<'_, 's, 'a> {
     fn extensions(&self, items: &[Item<'a>]) -> Result<Vec<Item<'a>>, PathError> {
-        let wanted = self.argument(0)?;
-        let Some(wanted) = single(&wanted, self.at)? else { return Ok(Vec::new()) };
-        let wanted = wanted.text().ok_or_else(|| self.wrong("a URL"))?;
+        let requested = self.argument(0)?;
+        let Some(requested) = single(&requested, self.at)? else { return Ok(Vec::new()) };
+        let requested = requested.text().ok_or_else(|| self.wrong("a URL"))?;
         let mut found = Vec::new();
         for item in items {
             navigate::member(item, "extension", &mut found);
         }
-        found.retain(|item| url(item) == Some(&*wanted));
+        found.retain(|item| url(item) == Some(&*requested));
         Ok(found)
     }
 

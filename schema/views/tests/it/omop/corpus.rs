@@ -6,13 +6,14 @@ use std::process::Command;
 
 use schema_views::omop::{Numbers, Periods};
 
-use super::judge::refused;
+use super::constraints::refused;
 use super::set::Set;
 use super::*;
 
-#[expect(clippy::disallowed_methods, reason = "tests find the corpus by environment")]
-fn corpus(folder: &str) -> Option<PathBuf> {
-    std::env::var("MEDULLA_CORPUS").ok().map(|corpus| Path::new(&corpus).join(folder))
+#[expect(clippy::disallowed_methods, reason = "an environment variable locates the corpus")]
+fn corpus(folder: &str) -> PathBuf {
+    let root = std::env::var("MEDULLA_CORPUS").expect("MEDULLA_CORPUS should be set");
+    PathBuf::from(root).join(folder)
 }
 
 /// Reads all resources from the gzip files in a folder, which contain either one resource per line
@@ -32,7 +33,7 @@ fn read(folder: &Path) -> Set {
 
 /// Checks the row count of each table and the reasons for skipped rows.
 fn check(folder: &str, tables: &[(&str, usize)], left_out: &[(&str, usize)]) {
-    let Some(folder) = corpus(folder) else { return };
+    let folder = corpus(folder);
     let set = read(&folder);
     let context = Context { resources: &set, ..Context::default() };
     let mapper = mapper();
@@ -62,6 +63,7 @@ const NO_TABLE: &str = ": no table holds resources of this type";
 const UNDATED_DEVICE: &str =
     "device_exposure: it has no value for the required field device_exposure_start_date";
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn synthea_loads() {
     let tables = [
@@ -81,6 +83,7 @@ fn synthea_loads() {
     check("fhir-synthea", &tables, &[(NO_TABLE, 17_350), (UNDATED_DEVICE, 2)]);
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn mimic_loads() {
     let tables = [
@@ -101,8 +104,8 @@ fn mimic_loads() {
     // statements have no status.
     let left = [
         (NO_TABLE, 7280),
-        ("drug_exposure: its status or intent does not indicate that it happened", 1114),
         ("drug_exposure: it has no value for the required field drug_exposure_start_date", 5388),
+        ("drug_exposure: its status or intent does not indicate that it happened", 1114),
         ("measurement: it has a data-absent reason instead of a value", 334),
         ("observation: it has a data-absent reason instead of a value", 575),
         ("procedure_occurrence: its status or intent does not indicate that it happened", 12),
@@ -110,6 +113,7 @@ fn mimic_loads() {
     check("fhir-mimic-demo", &tables, &left);
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn a_bulk_export_loads() {
     let tables = [

@@ -35,8 +35,8 @@ fn unknown_person_fields_are_zero_or_null() {
     assert_eq!(fields(&person, names), json!([4, null, 0, 0]));
     let other = row(&with(patient(), &json!({ "extension": [], "gender": "other" })));
     assert_eq!(fields(&other, ["gender_concept_id", "gender_source_value"]), json!([0, "other"]));
-    let nobody = json!({ "resourceType": "Patient", "id": "1" });
-    assert_eq!(left(&nobody), ("person", Reason::Lacks("year_of_birth")));
+    let empty_patient = json!({ "resourceType": "Patient", "id": "1" });
+    assert_eq!(left(&empty_patient), ("person", Reason::Lacks("year_of_birth")));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use schema_views::omop::{
     Numbers, Periods, Source, cdm_source, observation_period, tables, write_csv,
 };
 
-use super::judge::refused;
+use super::constraints::refused;
 use super::*;
 
 fn set() -> Vec<Value> {

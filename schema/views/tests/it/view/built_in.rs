@@ -1,6 +1,6 @@
 //! The built-in views over one realistic resource each, and over the public corpus.
 
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -77,10 +77,11 @@ fn resources(file: &Path) -> Vec<Value> {
     resources
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
-#[expect(clippy::disallowed_methods, reason = "how long it takes is printed, never judged")]
+#[expect(clippy::disallowed_methods, reason = "the elapsed time is printed, not asserted")]
 fn built_in_views_accept_the_public_corpus() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let views = views();
     let mut counts: BTreeMap<&str, (usize, Duration)> = BTreeMap::new();
     for folder in ["fhir-synthea", "fhir-mimic-demo"] {

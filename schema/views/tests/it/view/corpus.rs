@@ -1,6 +1,6 @@
 //! The official tests of SQL on FHIR.
 
-#![expect(clippy::unwrap_used, reason = "a helper that cannot go on fails the test")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::fs;
 
@@ -61,9 +61,10 @@ fn complaint(test: &Value, resources: &[Value]) -> Option<String> {
     (!is_right).then(|| format!("gives {}", Value::from(found)))
 }
 
+#[schema_testing::requires(corpus)]
 #[test]
 fn official_tests_agree() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = corpus();
     let (mut agreed, mut wrong) = (0, Vec::new());
     for file in fs::read_dir(corpus.join("sql-on-fhir")).unwrap() {
         let file = file.unwrap().path();

@@ -183,7 +183,8 @@ fn unknown_elements_produce_warnings() {
     let view = View::read(&definition).unwrap();
     let warnings: Vec<_> = view.warnings().iter().map(ToString::to_string).collect();
     let expected = "select[0].column[0].path: \
-                    no type that can be here has this element (character 6 of the expression)";
+                    the element does not exist on any type possible at this position \
+                    (character 6 of the expression)";
     assert_eq!(warnings, [expected]);
 }
 

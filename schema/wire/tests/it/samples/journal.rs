@@ -130,11 +130,14 @@ pub(crate) fn outboxes() -> Vec<Named<OutboxRecord>> {
         at: at(3),
         notice,
     };
-    let told = named(notices::notices(), "patient-notice-device-association");
+    let association = named(notices::notices(), "patient-notice-device-association");
     let seen = named(other::device_notices(), "device-notice-samples-seen");
     let changed = named(other::facility_notices(), "facility-notice-stay-changed");
     vec![
-        ("outbox-record-patient", record(patient("NGH.700002"), StoredNotice::Patient(told))),
+        (
+            "outbox-record-patient",
+            record(patient("NGH.700002"), StoredNotice::Patient(association)),
+        ),
         ("outbox-record-device", record(device("monitor-12"), StoredNotice::Device(seen))),
         ("outbox-record-facility", record(hospital(), StoredNotice::Facility(changed))),
     ]
