@@ -423,8 +423,9 @@ impl Core {
         if frozen.version > self.view.load().version {
             return Ok(());
         }
-        let lowest = self.pool.lowest_needed(frozen.sequence);
-        let runs = self.add_run(frozen, &layers.runs, lowest)?;
+        let reached = (frozen.version, frozen.sequence);
+        let lowest = self.pool.lowest_needed(reached.1);
+        let runs = self.add_run(frozen, &layers.runs, reached, lowest)?;
         self.replace_runs(&Arc::new(runs), true);
         self.pool.release(lowest)?;
         add(&self.counters.checkpoints, 1);
@@ -435,6 +436,7 @@ impl Core {
         &self,
         frozen: &Overlay,
         runs: &RunSet,
+        reached: (u64, u64),
         lowest_segment: u64,
     ) -> Result<RunSet, WriteError> {
         let all = KeyRange::prefix(b"");
@@ -442,7 +444,8 @@ impl Core {
         let cursors = parts.map(|part| part.cursor(&all, Version::MAX, Direction::Forward));
         let sources = cursors.map(MergeSource::Part).collect();
         let mut entries = Merge::new(sources, Direction::Forward);
-        self.index.add(runs, &mut entries, frozen.version, frozen.sequence, lowest_segment)
+        let (version, sequence) = reached;
+        self.index.add(runs, &mut entries, version, sequence, lowest_segment)
     }
 
     fn replace_runs(&self, runs: &Arc<RunSet>, flushed: bool) {
