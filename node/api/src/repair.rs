@@ -55,13 +55,13 @@ pub(crate) async fn suggest(
         return None;
     }
     if record.channel == CHANNEL {
-        let entrance = RequestTarget::of(&record.content_type)?;
-        if entrance.path.starts_with(rejection::PATH) {
+        let target = RequestTarget::of(&record.content_type)?;
+        if target.path.starts_with(rejection::PATH) {
             return None;
         }
         let limits = &gateway.limits;
         let zone = limits.time_zone.is_some() || limits.default_offset_minutes != 0;
-        fhir::suggest(raw, &entrance, zone.then(|| limits.zone()))
+        fhir::suggest(raw, &target, zone.then(|| limits.zone()))
     } else {
         hl7::suggest(gateway, raw).await
     }

@@ -52,8 +52,8 @@ pub(crate) async fn read_body(exchange: &mut Exchange, sent: &RawWrite) -> Resul
 ///
 /// # Errors
 /// Fails if the body cannot be parsed.
-pub(crate) fn parse_operation_body(asked: &RequestHead, body: &[u8]) -> Result<Value, ApiError> {
-    if asked.header("content-type").is_some_and(is_xml) {
+pub(crate) fn parse_operation_body(head: &RequestHead, body: &[u8]) -> Result<Value, ApiError> {
+    if head.header("content-type").is_some_and(is_xml) {
         return Ok(from_xml(body).map_err(|error| xml_error_to_fhir(&error))?);
     }
     schema_budget::json::parse(body).map_err(|error| match error {

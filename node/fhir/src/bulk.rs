@@ -63,42 +63,42 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .restricted("/fhir/$export-file/{id}/{file}", get(get_file))
 }
 
-async fn start_system(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(start(&app, &asked, body, ExportScope::System)).await)
+async fn start_system(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(start(&app, &head, body, ExportScope::System)).await)
 }
 
-async fn start_patients(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(start(&app, &asked, body, ExportScope::Patients)).await)
+async fn start_patients(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(start(&app, &head, body, ExportScope::Patients)).await)
 }
 
 async fn start_group(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(start_members(&app, &asked, body, &id)).await)
+    finish(Box::pin(start_members(&app, &head, body, &id)).await)
 }
 
 /// Starts a Group export, for the members that the Group has when the export starts.
-async fn start_members(app: &Arc<App>, asked: &RequestHead, body: Body, id: &str) -> HttpResult {
-    let group = read(&app.gateway, &asked.caller, key("Group", id)?, None).await?;
+async fn start_members(app: &Arc<App>, head: &RequestHead, body: Body, id: &str) -> HttpResult {
+    let group = read(&app.gateway, &head.caller, key("Group", id)?, None).await?;
     let scope = ExportScope::Group { id: id.to_owned(), version: group.version };
-    start(app, asked, body, scope).await
+    start(app, head, body, scope).await
 }
 
-async fn start(app: &Arc<App>, asked: &RequestHead, body: Body, scope: ExportScope) -> HttpResult {
-    check_accept(asked)?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
-    let mut pairs = asked.pairs.clone();
-    let received = receive_small(app, &asked.headers, body).await?;
+async fn start(app: &Arc<App>, head: &RequestHead, body: Body, scope: ExportScope) -> HttpResult {
+    check_accept(head)?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
+    let mut pairs = head.pairs.clone();
+    let received = receive_small(app, &head.headers, body).await?;
     if !received.bytes.is_empty() {
-        pairs.extend(pairs_of(&parse_operation_body(asked, &received.bytes)?)?);
+        pairs.extend(pairs_of(&parse_operation_body(head, &received.bytes)?)?);
     }
-    let base = base_url(app, asked);
-    let path = asked.uri.path_and_query().map_or("", |path| path.as_str());
+    let base = base_url(app, head);
+    let path = head.uri.path_and_query().map_or("", |path| path.as_str());
     let url = format!("{}{path}", base.strip_suffix("/fhir").unwrap_or(&base));
-    let is_lenient = Preferences::of(&asked.headers).is_lenient;
+    let is_lenient = Preferences::of(&head.headers).is_lenient;
     let mut request = ExportRequest::read(scope, url, &pairs, is_lenient)?;
     let all = [scoped::restrict(&Scopes::of(gateway, caller), &mut request).await?];
     let types = if request.types.is_empty() { &all[..] } else { &request.types[..] };
@@ -150,17 +150,17 @@ fn set(response: &mut Response, name: header::HeaderName, value: &str) {
 async fn get_status(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(status(&app, &asked, &id).await)
+    finish(status(&app, &head, &id).await)
 }
 
-async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
+async fn status(app: &Arc<App>, head: &RequestHead, id: &str) -> HttpResult {
     let gateway = &app.gateway;
     let jobs = Jobs::new(&gateway.runtime, &gateway.tenant);
-    let job = scoped::own_export(gateway, asked, id).await?;
+    let job = scoped::own_export(gateway, head, id).await?;
     match &job.state {
-        JobState::Done(_) => Ok(manifest(app, asked, id, &job)),
+        JobState::Done(_) => Ok(manifest(app, head, id, &job)),
         JobState::Failed(reason) => {
             let reason = format!("the export failed: {reason}");
             Err(ApiError::new(ErrorCode::DataDamaged, reason).with_status(500))
@@ -170,7 +170,7 @@ async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
             // over and resume it.
             let left = jobs.take_over(id, job.clone(), gateway.fresh_id()).await?;
             if let Some(left) = left {
-                let (gateway, caller) = (gateway.clone(), asked.caller.clone());
+                let (gateway, caller) = (gateway.clone(), head.caller.clone());
                 tokio::spawn(work::prepare(gateway, caller, id.to_owned(), left));
             }
             let resources: u64 = job.files.iter().map(|file| file.count).sum();
@@ -181,8 +181,8 @@ async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
 }
 
 /// Builds the manifest response, which lists the files to download.
-fn manifest(app: &Arc<App>, asked: &RequestHead, id: &str, job: &ExportJob) -> Response {
-    let base = base_url(app, asked);
+fn manifest(app: &Arc<App>, head: &RequestHead, id: &str, job: &ExportJob) -> Response {
+    let base = base_url(app, head);
     let entry = |(number, file): (usize, &job::ExportFile)| {
         let is_deleted = file.resource_type == DELETED;
         let of = if is_deleted { "Bundle" } else { &file.resource_type };
@@ -213,14 +213,14 @@ fn manifest(app: &Arc<App>, asked: &RequestHead, id: &str, job: &ExportJob) -> R
 async fn cancel(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(remove(&app, &asked, &id).await)
+    finish(remove(&app, &head, &id).await)
 }
 
-async fn remove(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
+async fn remove(app: &Arc<App>, head: &RequestHead, id: &str) -> HttpResult {
     let gateway = &app.gateway;
-    let _export = scoped::own_export(gateway, asked, id).await?;
+    let _export = scoped::own_export(gateway, head, id).await?;
     Jobs::<ExportJob>::new(&gateway.runtime, &gateway.tenant).remove(id).await?;
     Ok(accepted("x-progress", "cancelled"))
 }
@@ -228,26 +228,26 @@ async fn remove(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
 async fn get_file(
     State(app): State<Arc<App>>,
     Path((id, file)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(file_of(&app, &asked, &id, &file)).await)
+    finish(Box::pin(file_of(&app, &head, &id, &file)).await)
 }
 
-async fn file_of(app: &Arc<App>, asked: &RequestHead, id: &str, name: &str) -> HttpResult {
+async fn file_of(app: &Arc<App>, head: &RequestHead, id: &str, name: &str) -> HttpResult {
     let gateway = &app.gateway;
-    let job = scoped::own_export(gateway, asked, id).await?;
+    let job = scoped::own_export(gateway, head, id).await?;
     let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such file");
     let number = name.strip_suffix(".ndjson").and_then(|number| number.parse::<usize>().ok());
     let is_done = matches!(job.state, JobState::Done(_));
     let file = number.filter(|_| is_done).and_then(|number| job.files.get(number)).cloned();
     let file = file.ok_or_else(missing)?;
-    let exporter = Exporter::new(gateway, &asked.caller, job).await?;
+    let exporter = Exporter::new(gateway, &head.caller, job).await?;
     let of = Some(file.resource_type.as_str()).filter(|of| *of != DELETED).unwrap_or("Bundle");
     let operation = format!("{} {of}", work::OPERATION);
     let place = (gateway.directory(of), operation.as_str());
     check_purpose(gateway, &exporter.caller, place.clone()).await?;
     audit_read_access(gateway, &exporter.caller, place).await?;
-    let accepted = asked.header(header::ACCEPT_ENCODING).unwrap_or_default();
+    let accepted = head.header(header::ACCEPT_ENCODING).unwrap_or_default();
     let is_packed = accepted.split(',').any(|one| {
         let (name, quality) = one.split_once(';').unwrap_or((one, ""));
         name.trim() == "gzip" && !matches!(quality.trim(), "q=0" | "q=0.0")

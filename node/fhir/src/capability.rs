@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 use crate::respond::{base_url, check_accept, finish, json_response};
 use crate::{operations, smart, terminology};
 
-pub(crate) async fn get_metadata(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(check_accept(&asked).map(|()| {
-        let base_url = base_url(&app, &asked);
+pub(crate) async fn get_metadata(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(check_accept(&head).map(|()| {
+        let base_url = base_url(&app, &head);
         let facts = ServerFacts {
             software_version: &app.status.version,
             base_url: &base_url,
@@ -78,9 +78,9 @@ fn add_server_capabilities(mut statement: Value) -> Value {
 fn search_parameters(resource_type: &str) -> Value {
     let known = schema_fhir_r4::search::parameters(resource_type).filter(|one| !one.url.is_empty());
     let known = known.filter(|one| !one.expression.is_empty());
-    let shown = known.map(|one| {
+    let rendered = known.map(|one| {
         let kind = one.kind.as_str();
         json!({ "name": one.code, "definition": one.url, "type": kind })
     });
-    Value::Array(shown.collect())
+    Value::Array(rendered.collect())
 }

@@ -43,36 +43,36 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .route("/fhir/Composition/{id}/$document", both)
 }
 
-async fn get_document_by_parameter(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    let Some(id) = asked.parameter("id").map(str::to_owned) else {
+async fn get_document_by_parameter(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    let Some(id) = head.parameter("id").map(str::to_owned) else {
         return ApiError::bad_request(
             "the id parameter is required and must identify a Composition",
         )
         .into_fhir();
     };
-    let mut asked = asked;
-    asked.pairs.retain(|(name, _)| name != "id");
-    finish(Box::pin(document(&app, &asked, &id)).await)
+    let mut head = head;
+    head.pairs.retain(|(name, _)| name != "id");
+    finish(Box::pin(document(&app, &head, &id)).await)
 }
 
 async fn get_document(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(document(&app, &asked, &id)).await)
+    finish(Box::pin(document(&app, &head, &id)).await)
 }
 
-async fn document(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
-    check_accept(asked)?;
-    asked.only(&["persist", "graph", "_format"])?;
-    if asked.parameter("graph").is_some() {
+async fn document(app: &Arc<App>, head: &RequestHead, id: &str) -> HttpResult {
+    check_accept(head)?;
+    head.only(&["persist", "graph", "_format"])?;
+    if head.parameter("graph").is_some() {
         let reason = "graph is not supported: a document contains the resources that its \
             Composition references";
         return Err(ApiError::new(ErrorCode::FhirSearchParameter, reason));
     }
-    let (gateway, caller) = (&app.gateway, &asked.caller);
-    let base = base_url(app, asked);
+    let (gateway, caller) = (&app.gateway, &head.caller);
+    let base = base_url(app, head);
     let first = key("Composition", id)?;
     let composition = read(gateway, caller, first.clone(), None).await?.resource;
     let mut seen = BTreeSet::from([first]);
@@ -110,7 +110,7 @@ async fn document(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
         "timestamp": time(gateway.runtime.now()),
         "entry": entries,
     });
-    match asked.parameter("persist") {
+    match head.parameter("persist") {
         Some("true") => {
             let sent = RawWrite {
                 method: "POST".to_owned(),
@@ -119,7 +119,7 @@ async fn document(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
                 if_match: None,
                 if_none_exist: None,
                 prefer: Some("return=representation".to_owned()),
-                key: asked.key.clone(),
+                key: head.key.clone(),
                 caller: caller.clone(),
                 raw: bundle.to_string().into(),
                 is_cut: false,

@@ -53,16 +53,16 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .route("/fhir/Encounter/{id}/$everything", get(get_encounter).post(get_encounter))
 }
 
-async fn get_all(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(of_patients(&app, &asked, None)).await)
+async fn get_all(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(of_patients(&app, &head, None)).await)
 }
 
 async fn get_patient(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(of_patients(&app, &asked, Some(&id))).await)
+    finish(Box::pin(of_patients(&app, &head, Some(&id))).await)
 }
 
 /// The input parameters of `$everything`.
@@ -75,16 +75,16 @@ struct EverythingParameters {
 }
 
 impl EverythingParameters {
-    fn read(asked: &RequestHead, count: usize) -> Result<Self, ApiError> {
-        asked.only(&["_type", "_since", "_count", "_after", "start", "end", "_format"])?;
-        let types = asked.parameter("_type").unwrap_or_default().split(',');
+    fn read(head: &RequestHead, count: usize) -> Result<Self, ApiError> {
+        head.only(&["_type", "_since", "_count", "_after", "start", "end", "_format"])?;
+        let types = head.parameter("_type").unwrap_or_default().split(',');
         let types = types.filter(|name| !name.is_empty()).map(parse_resource_type);
         let moment =
-            |name: &str| asked.parameter(name).map(|text| parse_time(name, text)).transpose();
-        let stated = asked.number("_count")?;
+            |name: &str| head.parameter(name).map(|text| parse_time(name, text)).transpose();
+        let stated = head.number("_count")?;
         let stated = stated.map(|count| usize::try_from(count).unwrap_or(usize::MAX));
         // A date without a time includes the entire day.
-        let is_day = asked.parameter("end").is_some_and(|text| !text.contains('T'));
+        let is_day = head.parameter("end").is_some_and(|text| !text.contains('T'));
         let end = moment("end")?.map_or(i64::MAX, |end| {
             end.unix_micros().saturating_add(if is_day { 86_400_000_000 } else { 1 })
         });
@@ -175,9 +175,10 @@ impl Page<'_> {
                 if allowed.get(of) != Some(&true) {
                     continue;
                 }
-                let who = (gateway, self.searcher.caller);
+                let caller = self.searcher.caller;
                 let Some(stored) =
-                    node_repository::read::guard::disclose_stored(who, record, stored).await?
+                    node_repository::read::guard::disclose_stored(gateway, caller, record, stored)
+                        .await?
                 else {
                     continue;
                 };
@@ -197,18 +198,18 @@ impl Page<'_> {
 
     /// Adds the Patient, which is the first resource of a record. Returns whether the caller can
     /// read it.
-    async fn person(&mut self, record: &EntityId, is_asked: bool) -> Result<bool, ApiError> {
+    async fn person(&mut self, record: &EntityId, is_requested: bool) -> Result<bool, ApiError> {
         let key = ResourceKey { resource_type: "Patient".to_owned(), id: record.key().to_owned() };
         let Searcher { gateway, caller, .. } = self.searcher;
         match Box::pin(read(gateway, caller, key, None)).await {
             Ok(found) => {
                 let is_new = self.wanted.since.is_none_or(|since| found.updated_at > since);
-                if is_asked || (is_new && self.wanted.has_type("Patient")) {
+                if is_requested || (is_new && self.wanted.has_type("Patient")) {
                     self.shown.push(found.resource);
                 }
                 Ok(true)
             }
-            Err(error) if !is_asked && matches!(error.status, 403 | 404 | 410) => Ok(false),
+            Err(error) if !is_requested && matches!(error.status, 403 | 404 | 410) => Ok(false),
             Err(error) => Err(error),
         }
     }
@@ -255,19 +256,19 @@ async fn is_allowed(
     }
 }
 
-async fn of_patients(app: &Arc<App>, asked: &RequestHead, id: Option<&str>) -> HttpResult {
-    check_accept(asked)?;
+async fn of_patients(app: &Arc<App>, head: &RequestHead, id: Option<&str>) -> HttpResult {
+    check_accept(head)?;
     let most = if id.is_some() { EVERYTHING_RESOURCES_MAX } else { ALL_PATIENTS_COUNT };
-    let wanted = EverythingParameters::read(asked, most)?;
-    let (gateway, caller, base_url) = (&app.gateway, &asked.caller, base_url(app, asked));
+    let wanted = EverythingParameters::read(head, most)?;
+    let (gateway, caller, base_url) = (&app.gateway, &head.caller, base_url(app, head));
     let scopes = Scopes::of(gateway, caller);
     scopes.require("Patient", READ).await?;
     scopes.require_types(&wanted.types, SEARCH).await?;
     let id = id.or_else(|| Some(scopes.only_records(&["Patient"], READ)?.first()?.as_str()));
-    let pairs: Vec<_> = asked.pairs.iter().filter(|(name, _)| name != "_after").cloned().collect();
-    let path = asked.uri.path();
+    let pairs: Vec<_> = head.pairs.iter().filter(|(name, _)| name != "_after").cloned().collect();
+    let path = head.uri.path();
     let listing = Listing { gateway, caller, what: path, pairs: &pairs };
-    let place = match (asked.parameter("_after"), id) {
+    let place = match (head.parameter("_after"), id) {
         (Some(token), _) => PageCursor::from_bytes(&listing.decode_token(token).await?)?,
         (None, Some(id)) => {
             // First convert encounters ingested by earlier releases to FHIR resources.
@@ -278,7 +279,7 @@ async fn of_patients(app: &Arc<App>, asked: &RequestHead, id: Option<&str>) -> H
         (None, None) => PageCursor::begin(gateway.runtime.now()),
     };
     let searcher = Searcher::new(gateway, caller, &base_url);
-    let is_first = !asked.pairs.iter().any(|(name, _)| name == "_after");
+    let is_first = !head.pairs.iter().any(|(name, _)| name == "_after");
     let mut records = Records::open(&searcher, id, place.clone()).await?;
     let mut page = Page {
         searcher: &searcher,
@@ -292,8 +293,8 @@ async fn of_patients(app: &Arc<App>, asked: &RequestHead, id: Option<&str>) -> H
     while let Some((record, is_person)) = records.current(gateway).await? {
         // When resuming within a record, its Patient was already returned.
         let is_begun = behind.is_some();
-        let is_asked = id.is_some() && is_first && page.shown.is_empty();
-        let is_there = is_begun || !is_person || page.person(&record, is_asked).await?;
+        let is_requested = id.is_some() && is_first && page.shown.is_empty();
+        let is_there = is_begun || !is_person || page.person(&record, is_requested).await?;
         if page.is_full() {
             next = Some(records.place(place.at(), Some(PageCursor::person())));
             break;
@@ -364,28 +365,28 @@ fn bundle(
 async fn get_encounter(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(of_encounter(&app, &asked, &id)).await)
+    finish(Box::pin(of_encounter(&app, &head, &id)).await)
 }
 
 /// Returns an encounter followed by the resources in its compartment. Further pages are those of
 /// the compartment search.
-async fn of_encounter(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
-    check_accept(asked)?;
-    asked.only(&["_type", "_since", "_count", "_format"])?;
-    let base_url = base_url(app, asked);
-    let searcher = Searcher::new(&app.gateway, &asked.caller, &base_url);
-    let encounter = read(&app.gateway, &asked.caller, key("Encounter", id)?, None).await?.resource;
+async fn of_encounter(app: &Arc<App>, head: &RequestHead, id: &str) -> HttpResult {
+    check_accept(head)?;
+    head.only(&["_type", "_since", "_count", "_format"])?;
+    let base_url = base_url(app, head);
+    let searcher = Searcher::new(&app.gateway, &head.caller, &base_url);
+    let encounter = read(&app.gateway, &head.caller, key("Encounter", id)?, None).await?.resource;
     let mut pairs: Vec<(String, String)> = Vec::new();
-    for (name, value) in &asked.pairs {
+    for (name, value) in &head.pairs {
         match name.as_str() {
             "_since" => pairs.push(("_lastUpdated".to_owned(), format!("gt{value}"))),
             "_format" => {}
             _ => pairs.push((name.clone(), value.clone())),
         }
     }
-    if asked.parameter("_count").is_none() {
+    if head.parameter("_count").is_none() {
         pairs.push(("_count".to_owned(), "1000".to_owned()));
     }
     let scope = Scope::Compartment("Encounter", id, None);

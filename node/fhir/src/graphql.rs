@@ -44,17 +44,17 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .route("/fhir/{type}/{id}/$graphql", get(query_instance).post(query_instance))
 }
 
-async fn query_system(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(answer(&app, &asked, body, None)).await)
+async fn query_system(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(answer(&app, &head, body, None)).await)
 }
 
 async fn query_instance(
     State(app): State<Arc<App>>,
     Path((name, id)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(answer(&app, &asked, body, Some((&name, &id)))).await)
+    finish(Box::pin(answer(&app, &head, body, Some((&name, &id)))).await)
 }
 
 /// Builds the HTTP response. Errors use the GraphQL error format, with the FHIR OperationOutcome in
@@ -65,8 +65,8 @@ fn finish(answered: Result<Value, ApiError>) -> Response {
         Err(error) => {
             let resource = error.outcome();
             let message = error.message;
-            let told = json!({ "message": message, "extensions": { "resource": resource } });
-            (error.status, json!({ "errors": [told] }))
+            let error_json = json!({ "message": message, "extensions": { "resource": resource } });
+            (error.status, json!({ "errors": [error_json] }))
         }
     };
     let mut response = Response::new(Body::from(body.to_string()));
@@ -78,13 +78,13 @@ fn finish(answered: Result<Value, ApiError>) -> Response {
 
 async fn answer(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
     of: Option<(&str, &str)>,
 ) -> Result<Value, ApiError> {
-    asked.only(&["query", "operationName", "variables", "_format"])?;
-    let received = receive_small(app, &asked.headers, body).await?;
-    let text = |name: &str| asked.parameter(name).map(str::to_owned);
+    head.only(&["query", "operationName", "variables", "_format"])?;
+    let received = receive_small(app, &head.headers, body).await?;
+    let text = |name: &str| head.parameter(name).map(str::to_owned);
     let mut posted = json!({
         "query": text("query"), "operationName": text("operationName"),
     });
@@ -92,7 +92,7 @@ async fn answer(
         posted["variables"] = serde_json::from_str(&variables)
             .map_err(|_| ApiError::bad_request("variables must be valid JSON"))?;
     }
-    let media_type = asked.header(header::CONTENT_TYPE).unwrap_or_default();
+    let media_type = head.header(header::CONTENT_TYPE).unwrap_or_default();
     if media_type.starts_with("application/graphql") {
         posted["query"] = Value::from(String::from_utf8_lossy(&received.bytes));
     } else if !received.bytes.is_empty() {
@@ -107,11 +107,11 @@ async fn answer(
     let document = operation::parse(query)?;
     let name = posted["operationName"].as_str();
     let question = GraphqlOperation::new(&document, name, &posted["variables"])?;
-    let base_url = base_url(app, asked);
-    let searcher = Searcher::new(&app.gateway, &asked.caller, &base_url);
+    let base_url = base_url(app, head);
+    let searcher = Searcher::new(&app.gateway, &head.caller, &base_url);
     let focus = match of {
         Some((name, id)) => {
-            Some(read(&app.gateway, &asked.caller, key(name, id)?, None).await?.resource)
+            Some(read(&app.gateway, &head.caller, key(name, id)?, None).await?.resource)
         }
         None => None,
     };
@@ -119,7 +119,7 @@ async fn answer(
     let answer = selection.answer(focus.as_ref()).await?;
     if focus.is_none() && !selection.has_looked() {
         let desk = (app.gateway.directory("Bundle"), "fhir-graphql");
-        audit_empty_result(&app.gateway, &asked.caller, desk).await?;
+        audit_empty_result(&app.gateway, &head.caller, desk).await?;
     }
     Ok(answer)
 }

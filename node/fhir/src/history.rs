@@ -23,36 +23,36 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .route("/fhir/{type}/{id}/_history", get(get_resource))
 }
 
-async fn get_all(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(answer(&app, &asked, Ok(HistoryScope::All)).await)
+async fn get_all(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(answer(&app, &head, Ok(HistoryScope::All)).await)
 }
 
 async fn get_type(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(answer(&app, &asked, parse_resource_type(&name).map(HistoryScope::Type)).await)
+    finish(answer(&app, &head, parse_resource_type(&name).map(HistoryScope::Type)).await)
 }
 
 async fn get_resource(
     State(app): State<Arc<App>>,
     Path((name, id)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(answer(&app, &asked, key(&name, &id).map(HistoryScope::Resource)).await)
+    finish(answer(&app, &head, key(&name, &id).map(HistoryScope::Resource)).await)
 }
 
 async fn answer(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     of: Result<HistoryScope, ApiError>,
 ) -> HttpResult {
-    check_accept(asked)?;
-    let is_lenient = Preferences::of(&asked.headers).is_lenient;
-    let base_url = base_url(app, asked);
+    check_accept(head)?;
+    let is_lenient = Preferences::of(&head.headers).is_lenient;
+    let base_url = base_url(app, head);
     let bundle =
-        Box::pin(history(&app.gateway, &asked.caller, &base_url, &of?, &asked.pairs, is_lenient))
+        Box::pin(history(&app.gateway, &head.caller, &base_url, &of?, &head.pairs, is_lenient))
             .await?;
     Ok(json_response(200, &bundle))
 }

@@ -69,41 +69,41 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .outcome("/fhir/$import-status/{id}", get(get_status).delete(cancel))
 }
 
-async fn post_import(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(import(&app, &asked, body)).await)
+async fn post_import(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(import(&app, &head, body)).await)
 }
 
-async fn import(app: &Arc<App>, asked: &RequestHead, body: Body) -> HttpResult {
-    check_accept(asked)?;
-    only_format(asked)?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
-    let place = (gateway.directory("Bundle"), OPERATION);
-    let may = gateway.is_allowed(caller, AuditAction::Create, (&place.0, place.1));
-    check_purpose_and(may, gateway, caller, place).await?;
+async fn import(app: &Arc<App>, head: &RequestHead, body: Body) -> HttpResult {
+    check_accept(head)?;
+    only_format(head)?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
+    let directory = gateway.directory("Bundle");
+    let may = gateway.is_allowed(caller, AuditAction::Create, (&directory, OPERATION));
+    check_purpose_and(may, gateway, caller, directory, OPERATION).await?;
     let importer = Importer {
         app: Arc::clone(app),
         caller: caller.clone(),
-        base_url: base_url(app, asked),
-        key: asked.key.clone(),
+        base_url: base_url(app, head),
+        key: head.key.clone(),
     };
-    let media_type = asked.header(header::CONTENT_TYPE).unwrap_or_default();
+    let media_type = head.header(header::CONTENT_TYPE).unwrap_or_default();
     let media_type = media_type.split(';').next().unwrap_or_default().trim();
     if !NDJSON_MEDIA_TYPES.contains(&media_type) {
-        return start_folder_import(importer, asked, body).await;
+        return start_folder_import(importer, head, body).await;
     }
     let begun = gateway.runtime.now();
-    let counted = import_body(&importer, asked, body).await?;
-    Ok(manifest_response(&asked.uri.to_string(), begun, &["body".to_owned()], &counted))
+    let counted = import_body(&importer, head, body).await?;
+    Ok(manifest_response(&head.uri.to_string(), begun, &["body".to_owned()], &counted))
 }
 
 /// Imports the request body while it is being received, so that memory use does not depend on its
 /// length.
 async fn import_body(
     importer: &Importer,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> Result<ImportCounts, ApiError> {
-    let is_packed = match asked.header(header::CONTENT_ENCODING).unwrap_or("identity") {
+    let is_packed = match head.header(header::CONTENT_ENCODING).unwrap_or("identity") {
         "identity" | "" => false,
         "gzip" | "x-gzip" => true,
         _ => {
@@ -216,10 +216,10 @@ fn inputs(body: &Value) -> Result<Vec<String>, ApiError> {
 }
 
 /// Starts an asynchronous import of files from the import folder.
-async fn start_folder_import(importer: Importer, asked: &RequestHead, body: Body) -> HttpResult {
+async fn start_folder_import(importer: Importer, head: &RequestHead, body: Body) -> HttpResult {
     let app = Arc::clone(&importer.app);
     let gateway = &app.gateway;
-    let received = receive_small(&app, &asked.headers, body).await?;
+    let received = receive_small(&app, &head.headers, body).await?;
     let body = schema_budget::json::parse_unchecked(&received.bytes)
         .map_err(|_| ApiError::new(ErrorCode::FhirSyntax, "the body is not JSON"))?;
     let inputs = inputs(&body)?;
@@ -237,7 +237,7 @@ async fn start_folder_import(importer: Importer, asked: &RequestHead, body: Body
     }
     let id = gateway.fresh_id();
     let location = format!("{}/$import-status/{id}", importer.base_url);
-    let request = asked.uri.to_string();
+    let request = head.uri.to_string();
     let job = ImportJob::new(&importer, request, inputs, gateway.fresh_id());
     jobs.create(&id, &job).await?;
     tokio::spawn(job::run(importer, id, job));
@@ -247,14 +247,14 @@ async fn start_folder_import(importer: Importer, asked: &RequestHead, body: Body
 async fn get_status(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(status(&app, &asked, &id).await)
+    finish(status(&app, &head, &id).await)
 }
 
-async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
+async fn status(app: &Arc<App>, head: &RequestHead, id: &str) -> HttpResult {
     let gateway = &app.gateway;
-    let job: ImportJob = load_own_job(gateway, asked, id).await?;
+    let job: ImportJob = load_own_job(gateway, head, id).await?;
     match &job.state {
         ImportState::Done => {
             Ok(manifest_response(&job.request, job.at(), &job.inputs, &job.counted))
@@ -267,7 +267,7 @@ async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
             let jobs = Jobs::new(&gateway.runtime, &gateway.tenant);
             let progress = job.progress();
             if let Some(left) = jobs.take_over(id, job, gateway.fresh_id()).await? {
-                let importer = left.importer(app, &asked.caller);
+                let importer = left.importer(app, &head.caller);
                 tokio::spawn(job::run(importer, id.to_owned(), left));
             }
             Ok(accepted("x-progress", &progress))
@@ -278,14 +278,14 @@ async fn status(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
 async fn cancel(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(remove(&app, &asked, &id).await)
+    finish(remove(&app, &head, &id).await)
 }
 
-async fn remove(app: &Arc<App>, asked: &RequestHead, id: &str) -> HttpResult {
+async fn remove(app: &Arc<App>, head: &RequestHead, id: &str) -> HttpResult {
     let gateway = &app.gateway;
-    let _import: ImportJob = load_own_job(gateway, asked, id).await?;
+    let _import: ImportJob = load_own_job(gateway, head, id).await?;
     Jobs::<ImportJob>::new(&gateway.runtime, &gateway.tenant).remove(id).await?;
     Ok(accepted("x-progress", "cancelled; resources that were already stored are retained"))
 }

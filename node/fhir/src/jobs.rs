@@ -52,12 +52,12 @@ pub(crate) struct Jobs<'a, J> {
 /// exist.
 pub(crate) async fn load_own_job<J: Job>(
     gateway: &Gateway,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
 ) -> Result<J, ApiError> {
     let job = Jobs::<J>::new(&gateway.runtime, &gateway.tenant).read(id).await?;
     let is_own = |job: &J| {
-        job.principal() == asked.caller.principal.as_str() && !job.is_over(gateway.runtime.now())
+        job.principal() == head.caller.principal.as_str() && !job.is_over(gateway.runtime.now())
     };
     let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no job with this id");
     job.filter(is_own).ok_or_else(missing)

@@ -33,16 +33,16 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
     Routes::new().route("/fhir/Observation/$lastn", get(get_last).post(get_last))
 }
 
-async fn get_last(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(last(&app, &asked, body)).await)
+async fn get_last(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(last(&app, &head, body)).await)
 }
 
-async fn last(app: &Arc<App>, asked: &RequestHead, body: Body) -> HttpResult {
-    check_accept(asked)?;
-    let mut pairs = asked.pairs.clone();
-    let received = receive_small(app, &asked.headers, body).await?;
+async fn last(app: &Arc<App>, head: &RequestHead, body: Body) -> HttpResult {
+    check_accept(head)?;
+    let mut pairs = head.pairs.clone();
+    let received = receive_small(app, &head.headers, body).await?;
     if !received.bytes.is_empty() {
-        pairs.extend(pairs_of(&parse_operation_body(asked, &received.bytes)?)?);
+        pairs.extend(pairs_of(&parse_operation_body(head, &received.bytes)?)?);
     }
     let is_max = |(name, _): &(String, String)| name == "max";
     let most = match pairs.iter().find(|pair| is_max(pair)) {
@@ -59,11 +59,11 @@ async fn last(app: &Arc<App>, asked: &RequestHead, body: Body) -> HttpResult {
     }
     pairs.retain(|(name, _)| !matches!(name.as_str(), "max" | "_sort" | "_format"));
     pairs.push(("_sort".to_owned(), "-date".to_owned()));
-    let base_url = base_url(app, asked);
-    let searcher = Searcher::new(&app.gateway, &asked.caller, &base_url);
+    let base_url = base_url(app, head);
+    let searcher = Searcher::new(&app.gateway, &head.caller, &base_url);
     let found = all(&searcher, "Observation", pairs, SCANNED_OBSERVATIONS_MAX).await?;
     let found = latest_per_code(found, most);
-    let link = format!("{base_url}/Observation/$lastn?{}", asked.uri.query().unwrap_or_default());
+    let link = format!("{base_url}/Observation/$lastn?{}", head.uri.query().unwrap_or_default());
     let bundle = json!({
         "resourceType": "Bundle",
         "type": "searchset",
@@ -152,7 +152,7 @@ mod tests {
             let found = latest_per_code(all.to_vec(), most);
             found.iter().map(|one| one["id"].as_str().unwrap().to_owned()).collect::<String>()
         };
-        assert_eq!(ids(&all, 1), "123455", "what is as new as the last is shown too");
+        assert_eq!(ids(&all, 1), "123455", "ties with the last result are included");
         all.push(of("6", 1, &["a", "b"]));
         assert_eq!(ids(&all, 1), "13455", "a and b are translations of each other");
         assert_eq!(ids(&all, 2), "123455");

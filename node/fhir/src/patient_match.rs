@@ -45,18 +45,18 @@ struct MatchRequest {
 /// `POST /fhir/Patient/$match`.
 pub(crate) async fn post_match(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(find(&app, &asked, body)).await)
+    finish(Box::pin(find(&app, &head, body)).await)
 }
 
-async fn find(app: &Arc<App>, asked: &RequestHead, body: Body) -> HttpResult {
-    check_accept(asked)?;
-    respond::only_format(asked)?;
-    let received = receive_small(app, &asked.headers, body).await?;
-    let wanted = parse_match_request(parse_operation_body(asked, &received.bytes)?)?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+async fn find(app: &Arc<App>, head: &RequestHead, body: Body) -> HttpResult {
+    check_accept(head)?;
+    respond::only_format(head)?;
+    let received = receive_small(app, &head.headers, body).await?;
+    let wanted = parse_match_request(parse_operation_body(head, &received.bytes)?)?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let place = (gateway.directory("Patient"), OPERATION);
     check_purpose(gateway, caller, place.clone()).await?;
     let context = ExtractContext {
@@ -78,7 +78,7 @@ async fn find(app: &Arc<App>, asked: &RequestHead, body: Body) -> HttpResult {
         found.clear();
     }
     found.sort_by_key(|(patient, one)| (Reverse(one.score), patient.clone()));
-    let base_url = base_url(app, asked);
+    let base_url = base_url(app, head);
     let searcher = Searcher::new(gateway, caller, &base_url);
     // Audit the request even if there is no match (AUD-1).
     audit_empty_result(gateway, caller, place).await?;

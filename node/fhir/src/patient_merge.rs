@@ -34,12 +34,12 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
         .outcome("/fhir/Patient/$unmerge", post(post_unmerge))
 }
 
-async fn post_merge(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(merge_or_unmerge(&app, &asked, body, true)).await)
+async fn post_merge(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(merge_or_unmerge(&app, &head, body, true)).await)
 }
 
-async fn post_unmerge(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(merge_or_unmerge(&app, &asked, body, false)).await)
+async fn post_unmerge(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(merge_or_unmerge(&app, &head, body, false)).await)
 }
 
 /// Identifies one of the two patients in a request, by id, by identifiers or both.
@@ -154,13 +154,13 @@ impl MergeParameters {
 
 async fn merge_or_unmerge(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
     joins: bool,
 ) -> HttpResult {
-    check_accept(asked)?;
-    only_format(asked)?;
-    let mut posted = read_write_body(app, asked, body).await?;
+    check_accept(head)?;
+    only_format(head)?;
+    let mut posted = read_write_body(app, head, body).await?;
     let gateway = &app.gateway;
     let MergeParameters { source, target, is_preview } = MergeParameters::read(&posted.body)?;
     let source = source.resolve(gateway, "source-patient").await?;
@@ -173,11 +173,11 @@ async fn merge_or_unmerge(
     };
     if is_preview {
         // Both patients must exist and be readable by the caller.
-        read(gateway, &asked.caller, key("Patient", &source)?, None).await?;
+        read(gateway, &head.caller, key("Patient", &source)?, None).await?;
     } else {
-        Box::pin(join_posted(app, asked, &posted, &target, joins)).await?;
+        Box::pin(join_posted(app, head, &posted, &target, joins)).await?;
     }
-    let result = read(gateway, &asked.caller, key("Patient", &target)?, None).await?.resource;
+    let result = read(gateway, &head.caller, key("Patient", &target)?, None).await?.resource;
     let outcome = message(words, "informational", IssueSeverity::Information);
     let answer = json!({
         "resourceType": "Parameters",

@@ -24,54 +24,54 @@ const SUBSET_PARAMETERS: [&str; 2] = ["_summary", "_elements"];
 pub(crate) async fn get_read(
     State(app): State<Arc<App>>,
     Path((name, id)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(read_one(&app, &asked, &name, &id, None).await)
+    finish(read_one(&app, &head, &name, &id, None).await)
 }
 
 pub(crate) async fn get_version(
     State(app): State<Arc<App>>,
     Path((name, id, version)): Path<(String, String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
     let Ok(version) = version.parse() else {
         let error = ApiError::new(ErrorCode::FhirNotFound, "there is no such version");
         return error.into_fhir();
     };
-    finish(read_one(&app, &asked, &name, &id, Some(version)).await)
+    finish(read_one(&app, &head, &name, &id, Some(version)).await)
 }
 
 async fn read_one(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     id: &str,
     version: Option<u64>,
 ) -> HttpResult {
-    check_accept(asked)?;
+    check_accept(head)?;
     let key = key(name, id)?;
-    let (summary, elements) = parse_subset_parameters(&key.resource_type, asked)?;
-    let shown = read(&app.gateway, &asked.caller, key, version).await?;
-    let tag = asked.header(header::IF_NONE_MATCH);
-    let since = asked.header(header::IF_MODIFIED_SINCE);
-    if is_not_modified(&shown, tag, since) {
-        return Ok(unchanged_response(&shown));
+    let (summary, elements) = parse_subset_parameters(&key.resource_type, head)?;
+    let found = read(&app.gateway, &head.caller, key, version).await?;
+    let tag = head.header(header::IF_NONE_MATCH);
+    let since = head.header(header::IF_MODIFIED_SINCE);
+    if is_not_modified(&found, tag, since) {
+        return Ok(unchanged_response(&found));
     }
-    let resource = subset(shown.resource, summary, &elements);
-    Ok(resource_response(200, &FoundResource { resource, ..shown }))
+    let resource = subset(found.resource, summary, &elements);
+    Ok(resource_response(200, &FoundResource { resource, ..found }))
 }
 
 /// Parses `_summary` and `_elements`, which select the part of the resource to return.
 fn parse_subset_parameters(
     resource_type: &str,
-    asked: &RequestHead,
+    head: &RequestHead,
 ) -> Result<(Summary, Vec<String>), ApiError> {
-    let (parts, others): (Vec<_>, Vec<_>) = asked
+    let (parts, others): (Vec<_>, Vec<_>) = head
         .pairs
         .iter()
         .cloned()
         .partition(|(name, _)| SUBSET_PARAMETERS.contains(&name.as_str()));
-    if !others.is_empty() && !Preferences::of(&asked.headers).is_lenient {
+    if !others.is_empty() && !Preferences::of(&head.headers).is_lenient {
         let reason = "a read accepts only _summary, _elements, _format and _pretty";
         return Err(ApiError::new(ErrorCode::FhirSearchParameter, reason));
     }
@@ -97,12 +97,12 @@ mod tests {
     #[test]
     fn not_modified_is_decided_by_etag_or_time() {
         let updated_at = Timestamp::from_unix_micros(1_795_392_000_900_000);
-        let shown = FoundResource { resource: Value::Null, version: 3, updated_at };
-        let known = |tag, since| is_not_modified(&shown, tag, since);
+        let found = FoundResource { resource: Value::Null, version: 3, updated_at };
+        let known = |tag, since| is_not_modified(&found, tag, since);
         let (same, before) = ("Mon, 23 Nov 2026 00:00:00 GMT", "Sun, 22 Nov 2026 23:59:59 GMT");
         assert!(known(Some("W/\"2\", W/\"3\""), None) && known(Some("*"), None));
         assert!(known(None, Some(same)) && !known(None, Some(before)));
-        assert!(!known(Some("W/\"2\""), Some(same)), "the tag decides");
+        assert!(!known(Some("W/\"2\""), Some(same)), "the ETag takes precedence");
         assert!(!known(None, None) && !known(None, Some("yesterday")));
     }
 }

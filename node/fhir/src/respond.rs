@@ -40,8 +40,8 @@ pub(crate) fn finish(answered: HttpResult) -> Response {
 }
 
 /// Rejects a request whose `Accept` header allows no supported resource format.
-pub(crate) fn check_accept(asked: &RequestHead) -> Result<(), ApiError> {
-    let Some(accept) = asked.header(header::ACCEPT) else { return Ok(()) };
+pub(crate) fn check_accept(head: &RequestHead) -> Result<(), ApiError> {
+    let Some(accept) = head.header(header::ACCEPT) else { return Ok(()) };
     if accept.is_empty() || is_acceptable(accept) {
         return Ok(());
     }
@@ -51,8 +51,8 @@ pub(crate) fn check_accept(asked: &RequestHead) -> Result<(), ApiError> {
 }
 
 /// Rejects every query parameter except `_format`.
-pub(crate) fn only_format(asked: &RequestHead) -> Result<(), ApiError> {
-    only_format_pairs(&asked.pairs)
+pub(crate) fn only_format(head: &RequestHead) -> Result<(), ApiError> {
+    only_format_pairs(&head.pairs)
 }
 
 /// Rejects every parameter in `pairs` except a `_format` that denotes JSON.
@@ -72,7 +72,7 @@ pub(crate) fn only_format_pairs(pairs: &[(String, String)]) -> Result<(), ApiErr
 
 /// Returns the FHIR base URL as seen by the client. `X-Forwarded-*` headers are used only if they
 /// come from a trusted proxy.
-pub fn base_url(app: &Arc<App>, asked: &RequestHead) -> String {
+pub fn base_url(app: &Arc<App>, head: &RequestHead) -> String {
     let is_protected = app.status.exposure.is_protected;
     if let Some(url) = &app.status.fhir_base_url {
         let plain = url.strip_prefix("http://").filter(|_| is_protected);
@@ -83,18 +83,18 @@ pub fn base_url(app: &Arc<App>, asked: &RequestHead) -> String {
         !host.is_empty() && host.len() <= 255 && host.bytes().all(fits)
     };
     let proxies = &app.status.trusted_proxies;
-    let client = asked.caller.client;
+    let client = head.caller.client;
     let is_trusted = client.is_some_and(|client| proxies.iter().any(|one| one.contains(client)));
     // If the header has several values, the last one was added by the trusted proxy.
-    let told = |name: &str| {
-        let text = asked.header(name).filter(|_| is_trusted)?;
+    let header_value = |name: &str| {
+        let text = head.header(name).filter(|_| is_trusted)?;
         text.rsplit(',').next().map(str::trim)
     };
     // HTTP/2 has no Host header, so fall back to the authority of the URI.
-    let authority = || asked.uri.authority().map(|authority| authority.as_str());
-    let host = told("x-forwarded-host").filter(plain);
-    let host = host.or_else(|| asked.header(header::HOST)).or_else(authority).filter(plain);
-    let is_secure = is_protected || told("x-forwarded-proto") == Some("https");
+    let authority = || head.uri.authority().map(|authority| authority.as_str());
+    let host = header_value("x-forwarded-host").filter(plain);
+    let host = host.or_else(|| head.header(header::HOST)).or_else(authority).filter(plain);
+    let is_secure = is_protected || header_value("x-forwarded-proto") == Some("https");
     let scheme = if is_secure { "https" } else { "http" };
     format!("{scheme}://{}/fhir", host.unwrap_or("localhost"))
 }
@@ -133,16 +133,16 @@ fn set_duplicate(response: &mut Response) {
 }
 
 /// Builds the 304 response for a client that already has this version.
-pub(crate) fn unchanged_response(shown: &FoundResource) -> Response {
+pub(crate) fn unchanged_response(found: &FoundResource) -> Response {
     let mut response = empty_response(304);
-    set_version(&mut response, shown.version, shown.updated_at);
+    set_version(&mut response, found.version, found.updated_at);
     response
 }
 
 /// Builds the response for a resource that was read.
-pub(crate) fn resource_response(status: u16, shown: &FoundResource) -> Response {
-    let mut response = json_response(status, &shown.resource);
-    set_version(&mut response, shown.version, shown.updated_at);
+pub(crate) fn resource_response(status: u16, found: &FoundResource) -> Response {
+    let mut response = json_response(status, &found.resource);
+    set_version(&mut response, found.version, found.updated_at);
     response
 }
 

@@ -139,7 +139,7 @@ impl AsyncResponses {
 /// sends `Prefer: respond-async`.
 pub async fn handle_respond_async(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     request: Request,
     next: Next,
 ) -> Response {
@@ -147,13 +147,13 @@ pub async fn handle_respond_async(
     let has_own_way = path
         .split('/')
         .any(|part| SELF_ASYNC_OPERATIONS.contains(&part) || part == STATUS_PATH_SEGMENT);
-    if has_own_way || !Preferences::of(&asked.headers).is_async {
+    if has_own_way || !Preferences::of(&head.headers).is_async {
         return next.run(request).await;
     }
-    finish(begin(app, asked, request, next).await)
+    finish(begin(app, head, request, next).await)
 }
 
-async fn begin(app: Arc<App>, asked: RequestHead, request: Request, next: Next) -> HttpResult {
+async fn begin(app: Arc<App>, head: RequestHead, request: Request, next: Next) -> HttpResult {
     let (mut parts, body) = request.into_parts();
     let bytes_max = app.gateway.limits.body_bytes_max;
     let received = receive(&app, &parts.headers, body, bytes_max).await;
@@ -166,17 +166,17 @@ async fn begin(app: Arc<App>, asked: RequestHead, request: Request, next: Next) 
     // The body was already decompressed when it was received.
     parts.headers.remove(header::CONTENT_ENCODING);
     parts.headers.remove(header::CONTENT_LENGTH);
-    let name = app.gateway.shared.get::<AsyncResponses>().begin(&app.gateway, &asked.caller)?;
-    let place = format!("{}/{STATUS_PATH_SEGMENT}/{name}", base_url(&app, &asked));
+    let name = app.gateway.shared.get::<AsyncResponses>().begin(&app.gateway, &head.caller)?;
+    let place = format!("{}/{STATUS_PATH_SEGMENT}/{name}", base_url(&app, &head));
     let request = Request::from_parts(parts, Body::from(received.bytes.clone()));
     tokio::spawn(async move {
         // Run the handler in its own task, so that a panic also produces a response.
-        let answered = tokio::spawn(next.run(request)).await;
+        let result = tokio::spawn(next.run(request)).await;
         let failed = |_| {
             let error = ApiError::new(ErrorCode::EntityFailed, "internal error");
             error.with_status(500).into_fhir()
         };
-        let answer = response_to_bundle(answered.unwrap_or_else(failed)).await;
+        let answer = response_to_bundle(result.unwrap_or_else(failed)).await;
         app.gateway.shared.get::<AsyncResponses>().finish(&name, answer);
         drop(received);
     });
@@ -231,9 +231,9 @@ fn response_not_found() -> ApiError {
 async fn get_async_response(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    let mut held = app.gateway.shared.get::<AsyncResponses>().of(&app, &asked.caller, &name);
+    let mut held = app.gateway.shared.get::<AsyncResponses>().of(&app, &head.caller, &name);
     if matches!(held, Some(Some(_))) {
         if let Err(error) =
             Box::pin(app.gateway.shared.get::<AsyncResponses>().check_erased(&app.gateway, &name))
@@ -241,7 +241,7 @@ async fn get_async_response(
         {
             return error.into_fhir();
         }
-        held = app.gateway.shared.get::<AsyncResponses>().of(&app, &asked.caller, &name);
+        held = app.gateway.shared.get::<AsyncResponses>().of(&app, &head.caller, &name);
     }
     finish(match held {
         None => Err(response_not_found()),
@@ -262,9 +262,9 @@ async fn get_async_response(
 async fn discard_async_response(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    if app.gateway.shared.get::<AsyncResponses>().of(&app, &asked.caller, &name).is_none() {
+    if app.gateway.shared.get::<AsyncResponses>().of(&app, &head.caller, &name).is_none() {
         return response_not_found().into_fhir();
     }
     app.gateway.shared.get::<AsyncResponses>().lock_responses().remove(&name);

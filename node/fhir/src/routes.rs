@@ -45,53 +45,53 @@ pub fn routes() -> Routes<Arc<App>> {
         .merge(crate::subscription_operations::routes())
 }
 
-async fn post_bundle(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    write(&app, &asked, body).await
+async fn post_bundle(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    write(&app, &head, body).await
 }
 
-async fn post_create(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    write(&app, &asked, body).await
+async fn post_create(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    write(&app, &head, body).await
 }
 
-async fn put_update(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    write(&app, &asked, body).await
+async fn put_update(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    write(&app, &head, body).await
 }
 
-async fn patch_resource(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    write(&app, &asked, body).await
+async fn patch_resource(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    write(&app, &head, body).await
 }
 
-async fn delete_resource(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    write(&app, &asked, Body::empty()).await
+async fn delete_resource(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    write(&app, &head, Body::empty()).await
 }
 
 /// Handles any write. All writes share one code path, so that a replay from quarantine can use it
 /// too.
-async fn write(app: &Arc<App>, asked: &RequestHead, body: Body) -> Response {
-    if let Err(error) = check_accept(asked) {
+async fn write(app: &Arc<App>, head: &RequestHead, body: Body) -> Response {
+    if let Err(error) = check_accept(head) {
         return error.into_fhir();
     }
-    let base_url = base_url(app, asked);
+    let base_url = base_url(app, head);
     let bytes_max = app.gateway.limits.body_bytes_max;
-    let received = node_rest::body::receive(app, &asked.headers, body, bytes_max).await;
+    let received = node_rest::body::receive(app, &head.headers, body, bytes_max).await;
     let (received, is_cut) = match received {
         Ok(received) => (received, false),
         Err(BodyError::TooLarge(prefix)) => (prefix.into(), true),
         Err(BodyError::Failed(error)) => return error.into_fhir(),
     };
     let sent = RawWrite {
-        method: asked.method.as_str().to_owned(),
-        target: asked.uri.path_and_query().map_or("/", |target| target.as_str()).to_owned(),
-        media_type: asked.header("content-type").map(str::to_owned),
-        if_match: asked.header("if-match").map(str::to_owned),
-        if_none_exist: asked.header("if-none-exist").map(str::to_owned),
-        prefer: crate::prefer::header(&asked.headers),
-        key: asked.key.clone(),
-        caller: asked.caller.clone(),
+        method: head.method.as_str().to_owned(),
+        target: head.uri.path_and_query().map_or("/", |target| target.as_str()).to_owned(),
+        media_type: head.header("content-type").map(str::to_owned),
+        if_match: head.header("if-match").map(str::to_owned),
+        if_none_exist: head.header("if-none-exist").map(str::to_owned),
+        prefer: crate::prefer::header(&head.headers),
+        key: head.key.clone(),
+        caller: head.caller.clone(),
         raw: received.bytes.clone(),
         is_cut,
     };
-    let answered = Box::pin(process_write(app, sent, &base_url)).await;
+    let result = Box::pin(process_write(app, sent, &base_url)).await;
     drop(received);
-    finish(answered)
+    finish(result)
 }

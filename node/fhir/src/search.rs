@@ -33,33 +33,33 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
 pub(crate) async fn get_search(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    let pairs = asked.pairs.clone();
+    let pairs = head.pairs.clone();
     match parse_resource_type(&name) {
-        Ok(name) => finish(search_in(&app, &asked, Scope::Type(name), pairs).await),
+        Ok(name) => finish(search_in(&app, &head, Scope::Type(name), pairs).await),
         Err(error) => error.into_fhir(),
     }
 }
 
 /// Searches resources of all types, or of those listed in the query.
-pub(crate) async fn get_search_all(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    let pairs = asked.pairs.clone();
-    finish(search_in(&app, &asked, Scope::All, pairs).await)
+pub(crate) async fn get_search_all(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    let pairs = head.pairs.clone();
+    finish(search_in(&app, &head, Scope::All, pairs).await)
 }
 
 /// Searches a compartment, for example `Patient/1/Observation` or `Encounter/2/*`.
 async fn get_compartment(
     State(app): State<Arc<App>>,
     Path((of, id, inner)): Path<(String, String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(search_compartment(&app, &asked, &of, &id, &inner).await)
+    finish(search_compartment(&app, &head, &of, &id, &inner).await)
 }
 
 async fn search_compartment(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     of: &str,
     id: &str,
     inner: &str,
@@ -75,39 +75,39 @@ async fn search_compartment(
         return Err(ApiError::new(ErrorCode::FhirInteraction, reason).with_status(404));
     }
     let scope = Scope::Compartment(parse_resource_type(of)?, &key.id, inner);
-    search_in(app, asked, scope, asked.pairs.clone()).await
+    search_in(app, head, scope, head.pairs.clone()).await
 }
 
-async fn post_search_all(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    finish(search_form(&app, &asked, Scope::All, body).await)
+async fn post_search_all(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    finish(search_form(&app, &head, Scope::All, body).await)
 }
 
 async fn post_search(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     match parse_resource_type(&name) {
-        Ok(name) => finish(search_form(&app, &asked, Scope::Type(name), body).await),
+        Ok(name) => finish(search_form(&app, &head, Scope::Type(name), body).await),
         Err(error) => error.into_fhir(),
     }
 }
 
 async fn search_form(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     scope: Scope<'_>,
     body: Body,
 ) -> HttpResult {
-    let media_type = asked.header("content-type").unwrap_or_default();
+    let media_type = head.header("content-type").unwrap_or_default();
     let is_form = media_type.split(';').next().map(str::trim);
     if is_form != Some("application/x-www-form-urlencoded") {
         let reason = "a search by POST must use application/x-www-form-urlencoded";
         return Err(ApiError::new(ErrorCode::FhirMediaType, reason));
     }
     let bytes_max = node_rest::limits::FORM_BYTES_MAX;
-    let form = match body::receive(app, &asked.headers, body, bytes_max).await {
+    let form = match body::receive(app, &head.headers, body, bytes_max).await {
         Ok(received) => received.bytes,
         Err(BodyError::Failed(error)) => return Err(error),
         Err(BodyError::TooLarge(_)) => {
@@ -118,25 +118,25 @@ async fn search_form(
         std::str::from_utf8(&form).map_err(|_| ApiError::bad_request("the form is not UTF-8"))?;
     let is_of_form = |pair: &(String, String)| matches!(pair.0.as_str(), "_format" | "_pretty");
     let (of_form, posted) = query_string::pairs(form)?.into_iter().partition(is_of_form);
-    let mut pairs = asked.pairs.clone();
+    let mut pairs = head.pairs.clone();
     pairs.extend::<Vec<_>>(posted);
-    let mut response = search_in(app, asked, scope, pairs).await?;
+    let mut response = search_in(app, head, scope, pairs).await?;
     response.extensions_mut().insert(PostedFormatParameters(of_form));
     Ok(response)
 }
 
 async fn search_in(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     scope: Scope<'_>,
     pairs: Vec<(String, String)>,
 ) -> HttpResult {
-    check_accept(asked)?;
-    let base_url = base_url(app, asked);
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    check_accept(head)?;
+    let base_url = base_url(app, head);
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let mut searcher = search::Searcher::new(gateway, caller, &base_url);
     searcher.takes_warnings = true;
-    if Preferences::of(&asked.headers).is_lenient {
+    if Preferences::of(&head.headers).is_lenient {
         searcher.handling = Handling::Lenient;
     }
     let bundle = Box::pin(search::search_in(&searcher, scope, &pairs)).await?;

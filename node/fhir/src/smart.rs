@@ -17,9 +17,9 @@ const FHIR: &str = "/fhir";
 
 pub(crate) async fn get_configuration(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Json<Value> {
-    Json(configuration(&base_url(&app, &asked)))
+    Json(configuration(&base_url(&app, &head)))
 }
 
 /// Returns the authorization server metadata for a FHIR base URL.

@@ -87,14 +87,14 @@ type OperationParameters = Vec<(String, String)>;
 /// body.
 async fn parameters(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
     known: &[&str],
 ) -> Result<OperationParameters, ApiError> {
-    check_accept(asked)?;
-    let mut stated = asked.pairs.clone();
+    check_accept(head)?;
+    let mut stated = head.pairs.clone();
     stated.retain(|(name, _)| name != "_format");
-    let received = receive_small(app, &asked.headers, body).await?;
+    let received = receive_small(app, &head.headers, body).await?;
     if !received.bytes.is_empty() {
         let wrong = || {
             ApiError::new(ErrorCode::FhirStructure, "the body must be a valid Parameters resource")
@@ -138,9 +138,9 @@ struct SubscriptionState {
 }
 
 impl SubscriptionState {
-    async fn read(app: &App, asked: &RequestHead, id: &str) -> Result<Self, ApiError> {
+    async fn read(app: &App, head: &RequestHead, id: &str) -> Result<Self, ApiError> {
         let key = ResourceKey { resource_type: SUBSCRIPTION.to_owned(), id: id.to_owned() };
-        read::read(&app.gateway, &asked.caller, key, None).await?;
+        read::read(&app.gateway, &head.caller, key, None).await?;
         Self::load_unchecked(app, id).await
     }
 
@@ -182,13 +182,13 @@ impl SubscriptionState {
 async fn one_status(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let work = async {
-        parameters(&app, &asked, body, &["id", "status"]).await?;
-        let shown = SubscriptionState::read(&app, &asked, &id).await?;
-        Ok(searchset(&base_url(&app, &asked), vec![shown.status()]))
+        parameters(&app, &head, body, &["id", "status"]).await?;
+        let state = SubscriptionState::read(&app, &head, &id).await?;
+        Ok(searchset(&base_url(&app, &head), vec![state.status()]))
     };
     fhir_response(Box::pin(work).await)
 }
@@ -223,36 +223,36 @@ fn parameter_values<'a>(stated: &'a OperationParameters, wanted: &str) -> Vec<&'
 /// subscriptions of other callers.
 async fn own_subscriptions(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
 ) -> Result<Vec<(String, Registration)>, ApiError> {
     let gateway = &app.gateway;
     let place: (EntityId, &str) = (gateway.directory(SUBSCRIPTION), "fhir-search Subscription");
-    read::check_purpose(gateway, &asked.caller, place.clone()).await?;
-    read::audit_read_access(gateway, &asked.caller, place).await?;
+    read::check_purpose(gateway, &head.caller, place.clone()).await?;
+    read::audit_read_access(gateway, &head.caller, place).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let all = rows::registrations(&*snapshot, &gateway.tenant).await?;
     let is_own = |one: &Registration| {
-        one.principal == asked.caller.principal && includes(&asked.caller, &one.authority)
+        one.principal == head.caller.principal && includes(&head.caller, &one.authority)
     };
     Ok(all.into_iter().filter(|(_, one)| is_own(one)).collect())
 }
 
-async fn all_status(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
+async fn all_status(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
     let work = async {
-        let stated = parameters(&app, &asked, body, &["id", "status"]).await?;
+        let stated = parameters(&app, &head, body, &["id", "status"]).await?;
         let (ids, statuses) =
             (parameter_values(&stated, "id"), parameter_values(&stated, "status"));
         let mut found = Vec::new();
-        for (id, _) in own_subscriptions(&app, &asked).await? {
+        for (id, _) in own_subscriptions(&app, &head).await? {
             if !ids.is_empty() && !ids.contains(&id.as_str()) {
                 continue;
             }
-            let shown = SubscriptionState::load_unchecked(&app, &id).await?;
-            if statuses.is_empty() || statuses.contains(&shown.progress.status.code()) {
-                found.push(shown.status());
+            let state = SubscriptionState::load_unchecked(&app, &id).await?;
+            if statuses.is_empty() || statuses.contains(&state.progress.status.code()) {
+                found.push(state.status());
             }
         }
-        Ok(searchset(&base_url(&app, &asked), found))
+        Ok(searchset(&base_url(&app, &head), found))
     };
     fhir_response(Box::pin(work).await)
 }
@@ -260,76 +260,76 @@ async fn all_status(State(app): State<Arc<App>>, asked: RequestHead, body: Body)
 async fn one_events(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    fhir_response(Box::pin(events(&app, &asked, &id, body)).await)
+    fhir_response(Box::pin(events(&app, &head, &id, body)).await)
 }
 
 /// Returns past events, filtered by the caller's access.
 async fn events(
     app: &Arc<App>,
-    asked: &RequestHead,
+    request: &RequestHead,
     id: &str,
     body: Body,
 ) -> Result<Value, ApiError> {
     let known = ["eventsSinceNumber", "eventsUntilNumber", "content"];
-    let stated = parameters(app, asked, body, &known).await?;
+    let stated = parameters(app, request, body, &known).await?;
     let number = |name: &str| {
         let stated = parameter_values(&stated, name).first().map(|text| text.parse::<u64>());
         let reason = format!("{name} is not a number");
         stated.transpose().map_err(|_| ApiError::new(ErrorCode::FhirSearchParameter, reason))
     };
     let (since, until) = (number("eventsSinceNumber")?, number("eventsUntilNumber")?);
-    let shown = SubscriptionState::read(app, asked, id).await?;
+    let state = SubscriptionState::read(app, request, id).await?;
     let wanted = match parameter_values(&stated, "content").first() {
         Some(code) => Content::of(code).ok_or_else(|| {
             let reason = "content must be empty, id-only or full-resource";
             ApiError::new(ErrorCode::FhirSearchParameter, reason)
         })?,
-        None => shown.served.terms.content,
+        None => state.served.terms.content,
     };
-    let (first, last) = (since.unwrap_or(1).max(1), until.unwrap_or(u64::MAX).min(shown.count));
+    let (first, last) = (since.unwrap_or(1).max(1), until.unwrap_or(u64::MAX).min(state.count));
     let last = last.min(first.saturating_add(EVENTS_PER_RESPONSE_MAX - 1));
     let gateway = &app.gateway;
-    let mut told = Vec::new();
+    let mut payloads = Vec::new();
     if first <= last {
         let snapshot = gateway.runtime.snapshot().await?;
         let events = rows::events(&*snapshot, &gateway.tenant, id, first, last).await?;
         drop(snapshot);
-        told = build_payloads(gateway, &asked.caller, wanted, events).await?;
+        payloads = build_payloads(gateway, &request.caller, wanted, events).await?;
     }
-    let head = head(&shown.served, &shown.progress, shown.count);
-    Ok(head.bundle(Kind::QueryEvents, &told, gateway.runtime.now()))
+    let head = head(&state.served, &state.progress, state.count);
+    Ok(head.bundle(Kind::QueryEvents, &payloads, gateway.runtime.now()))
 }
 
 async fn one_token(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    fhir_response(Box::pin(token(&app, &asked, Some(id), body)).await)
+    fhir_response(Box::pin(token(&app, &head, Some(id), body)).await)
 }
 
-async fn all_tokens(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
-    fhir_response(Box::pin(token(&app, &asked, None, body)).await)
+async fn all_tokens(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
+    fhir_response(Box::pin(token(&app, &head, None, body)).await)
 }
 
 /// Issues a binding token for the caller's subscriptions.
 async fn token(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     one: Option<String>,
     body: Body,
 ) -> Result<Value, ApiError> {
-    let stated = parameters(app, asked, body, &["id"]).await?;
+    let stated = parameters(app, head, body, &["id"]).await?;
     let named: Vec<String> = match one {
         Some(id) => vec![id],
         None => parameter_values(&stated, "id").into_iter().map(str::to_owned).collect(),
     };
-    let holder = asked.caller.authorization.clone();
-    let mut own = own_subscriptions(app, asked).await?;
+    let holder = head.caller.authorization.clone();
+    let mut own = own_subscriptions(app, head).await?;
     own.retain(|(_, registration)| access::may_follow(holder.as_deref(), registration));
     let own: Vec<String> = own.into_iter().map(|(id, _)| id).collect();
     if named.iter().any(|id| !own.contains(id)) {
@@ -338,8 +338,8 @@ async fn token(
     }
     let mut ids = Vec::new();
     for id in if named.is_empty() { own } else { named.clone() } {
-        let shown = SubscriptionState::load_unchecked(app, &id).await?;
-        let is_socket = shown.served.terms.channel == Channel::Socket;
+        let state = SubscriptionState::load_unchecked(app, &id).await?;
+        let is_socket = state.served.terms.channel == Channel::Socket;
         if !is_socket && !named.is_empty() {
             let reason = "the channel of the subscription is not websocket";
             return Err(ApiError::new(ErrorCode::FhirStructure, reason));
@@ -351,7 +351,7 @@ async fn token(
         return Err(ApiError::new(ErrorCode::FhirStructure, reason));
     }
     let (token, until) = access::token(&app.gateway, ids.clone(), holder).await?;
-    let url = socket_url(&base_url(app, asked));
+    let url = socket_url(&base_url(app, head));
     let mut parameters = vec![
         json!({ "name": "token", "valueString": token }),
         json!({ "name": "expiration", "valueDateTime": render_instant(until) }),

@@ -31,17 +31,17 @@ use tokio::sync::OwnedSemaphorePermit;
 /// Handles the WebSocket upgrade request.
 pub(crate) async fn get_socket(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let Ok(place) = Arc::clone(&app.sockets).try_acquire_owned() else {
         return ApiError::overloaded("websockets", RETRY_AFTER_MS).into_fhir();
     };
     // On nodes that require authentication, an unauthenticated socket can bind only with tokens.
-    let is_proven = asked.identity.is_some() || app.gateway.security.is_none();
+    let is_proven = head.identity.is_some() || app.gateway.security.is_none();
     let client = Client {
         gateway: app.gateway.clone(),
-        caller: is_proven.then(|| asked.caller.clone()),
+        caller: is_proven.then(|| head.caller.clone()),
         bound: Vec::new(),
         binds: 0,
         heard_at: app.gateway.runtime.now().unix_micros(),
@@ -60,9 +60,9 @@ struct BoundSubscription {
     /// The authorization of the app that bound the subscription.
     holder: Option<String>,
     /// The number of the last event sent. Its receipt is confirmed later by a pong.
-    told: u64,
+    last_sent: u64,
     /// When anything was last sent to the client, in microseconds.
-    told_at: i64,
+    sent_at: i64,
 }
 
 struct Client {
@@ -201,10 +201,10 @@ impl Client {
             }
         };
         send_text(socket, &text).await?;
-        let (told, told_at) = (progress.sent, self.now());
+        let (last_sent, sent_at) = (progress.sent, self.now());
         self.binds += 1;
         let (serial, gateway, holder) = (self.binds, gateway.clone(), holder.map(str::to_owned));
-        self.bound.push(BoundSubscription { serial, gateway, served, holder, told, told_at });
+        self.bound.push(BoundSubscription { serial, gateway, served, holder, last_sent, sent_at });
         Ok(())
     }
 
@@ -216,16 +216,15 @@ impl Client {
             return Ok(());
         };
         // Only events that were actually sent can be confirmed, whatever the pong contains.
-        let is_it = |one: &&BoundSubscription| one.serial == serial && number <= one.told;
+        let is_it = |one: &&BoundSubscription| one.serial == serial && number <= one.last_sent;
         let Some(one) = self.bound.iter().find(is_it) else { return Ok(()) };
         let (gateway, id) = (&one.gateway, one.served.id.as_str());
         let snapshot = gateway.runtime.snapshot().await?;
         let before = rows::progress(&*snapshot, &gateway.tenant, id).await?;
         if before.of == one.served.registration.name && before.sent < number {
             let after = Progress { sent: number, ..before };
-            let place = (&gateway.tenant, id);
             // A conflict is harmless: a concurrent writer records the same progress.
-            rows::commit_progress(&gateway.runtime, &snapshot, place, &after).await?;
+            rows::commit_progress(&gateway.runtime, &snapshot, &gateway.tenant, id, &after).await?;
         }
         Ok(())
     }
@@ -265,10 +264,10 @@ impl BoundSubscription {
     async fn send_pending(&mut self, socket: &mut WebSocket, now: i64) -> Result<(), Ended> {
         let snapshot = self.gateway.runtime.snapshot().await?;
         let count = rows::count(&*snapshot, &self.gateway.tenant, &self.served.id).await?;
-        let quiet = (now - self.told_at) / MICROS_PER_SECOND;
+        let quiet = (now - self.sent_at) / MICROS_PER_SECOND;
         let period = self.served.terms.heartbeat_seconds.map(i64::from);
         let is_due = period.is_some_and(|period| quiet >= period);
-        if count <= self.told && !is_due {
+        if count <= self.last_sent && !is_due {
             return Ok(());
         }
         drop(snapshot);
@@ -284,28 +283,28 @@ impl BoundSubscription {
         if progress.status != Status::Active {
             return Ok(());
         }
-        self.told_at = now;
+        self.sent_at = now;
         let now = self.gateway.runtime.now();
         let head = head(&self.served, &progress, count);
-        if count <= self.told {
+        if count <= self.last_sent {
             let has_topic = self.served.terms.topic.is_some();
             let text = head.bundle(Kind::Heartbeat, &[], now).to_string();
             return if has_topic { send_text(socket, &text).await } else { Ok(()) };
         }
         // Events that are no longer stored are skipped, which the client can detect from the event
         // numbers.
-        let first = self.told.max(count.saturating_sub(EVENTS_STORED_MAX)) + 1;
-        let told = self.events(first, count).await?;
-        self.told = told.last().map_or(count, |one| one.number);
+        let first = self.last_sent.max(count.saturating_sub(EVENTS_STORED_MAX)) + 1;
+        let events = self.events(first, count).await?;
+        self.last_sent = events.last().map_or(count, |one| one.number);
         if self.served.terms.topic.is_some() {
-            send_text(socket, &head.bundle(Kind::Events, &told, now).to_string()).await?;
+            send_text(socket, &head.bundle(Kind::Events, &events, now).to_string()).await?;
         } else {
-            for _ in &told {
+            for _ in &events {
                 send_text(socket, &format!("ping {}", self.served.id)).await?;
             }
         }
-        let asked = format!("{} {}", self.told, self.serial);
-        Ok(socket.send(Message::Ping(asked.into())).await?)
+        let ping = format!("{} {}", self.last_sent, self.serial);
+        Ok(socket.send(Message::Ping(ping.into())).await?)
     }
 
     async fn events(&self, first: u64, last: u64) -> Result<Vec<NotifiedEvent>, ApiError> {

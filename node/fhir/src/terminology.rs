@@ -64,20 +64,20 @@ pub(crate) fn capability_operations(resource_type: &str) -> Vec<Value> {
 
 async fn answer(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     operation: Operation,
     id: Option<String>,
     body: Body,
 ) -> HttpResult {
-    check_accept(asked)?;
-    let arguments = arguments(app, asked, operation, body).await?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    check_accept(head)?;
+    let arguments = arguments(app, head, operation, body).await?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let directory = gateway.directory(operation.resource_type());
     let name = format!("fhir-{} {}", operation.code(), operation.resource_type());
     let place = (directory, name.as_str());
     check_purpose(gateway, caller, place.clone()).await?;
     let timestamp = render_instant(gateway.runtime.now());
-    let answered = match add_instance_definition(app, operation, id, arguments).await {
+    let result = match add_instance_definition(app, operation, id, arguments).await {
         Ok(arguments) => {
             let answer =
                 move |terms: &dyn Terminology| operation.execute(terms, &arguments, &timestamp);
@@ -85,12 +85,12 @@ async fn answer(
         }
         Err(error) => Err(error),
     };
-    match answered {
+    match result {
         Ok(answer) => {
             audit_read_access(gateway, caller, place).await?;
             Ok(json_response(200, &answer))
         }
-        Err(error) => Err(audit_failed_read(gateway, caller, place, error).await),
+        Err(error) => Err(audit_failed_read(gateway, caller, place.0, place.1, error).await),
     }
 }
 
@@ -98,18 +98,18 @@ async fn answer(
 /// unless the client prefers lenient handling.
 async fn arguments(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     operation: Operation,
     body: Body,
 ) -> Result<Arguments, ApiError> {
     let (formats, pairs): (Vec<_>, Vec<_>) =
-        asked.pairs.iter().cloned().partition(|(name, _)| name == "_format");
+        head.pairs.iter().cloned().partition(|(name, _)| name == "_format");
     crate::respond::only_format_pairs(&formats)?;
-    let received = receive_small(app, &asked.headers, body).await?;
+    let received = receive_small(app, &head.headers, body).await?;
     let mut arguments = if received.bytes.is_empty() {
         Arguments::default()
     } else {
-        if !is_json(asked.header("content-type").unwrap_or_default()) {
+        if !is_json(head.header("content-type").unwrap_or_default()) {
             let reason = "the body must be a Parameters resource in JSON";
             return Err(ApiError::new(ErrorCode::FhirMediaType, reason));
         }
@@ -121,13 +121,13 @@ async fn arguments(
     for (name, value) in pairs {
         arguments.add(&name, value.into());
     }
-    let prefer = asked.header("prefer").unwrap_or_default();
+    let prefer = head.header("prefer").unwrap_or_default();
     if prefer.split([',', ';']).any(|part| part.trim() == "handling=lenient") {
         arguments.keep(operation.parameters());
     }
-    let language = asked.header("accept-language").filter(|language| !language.is_empty());
-    let is_asked = arguments.has("displayLanguage");
-    if let Some(language) = language.filter(|_| !is_asked)
+    let language = head.header("accept-language").filter(|language| !language.is_empty());
+    let is_requested = arguments.has("displayLanguage");
+    if let Some(language) = language.filter(|_| !is_requested)
         && operation.parameters().contains(&"displayLanguage")
     {
         arguments.add("displayLanguage", language.into());

@@ -43,19 +43,19 @@ pub(crate) fn routes() -> Routes<Arc<App>> {
 async fn validate_at_type(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(check(&app, &asked, body, &name, None)).await)
+    finish(Box::pin(check(&app, &head, body, &name, None)).await)
 }
 
 async fn validate_at_instance(
     State(app): State<Arc<App>>,
     Path((name, id)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(check(&app, &asked, body, &name, Some(&id))).await)
+    finish(Box::pin(check(&app, &head, body, &name, Some(&id))).await)
 }
 
 /// The input parameters of `$validate`.
@@ -67,9 +67,9 @@ struct ValidateParameters {
 }
 
 impl ValidateParameters {
-    fn read(asked: &RequestHead, body: Option<Value>) -> Result<Self, ApiError> {
-        asked.only(&["mode", "profile", "_format"])?;
-        let text = |name: &str| asked.parameter(name).map(str::to_owned);
+    fn read(head: &RequestHead, body: Option<Value>) -> Result<Self, ApiError> {
+        head.only(&["mode", "profile", "_format"])?;
+        let text = |name: &str| head.parameter(name).map(str::to_owned);
         let mut wanted = Self { resource: None, mode: text("mode"), profile: text("profile") };
         let parameters = match body {
             Some(body) if body["resourceType"] == "Parameters" => body,
@@ -97,20 +97,20 @@ impl ValidateParameters {
 
 async fn check(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
     name: &str,
     id: Option<&str>,
 ) -> HttpResult {
-    check_accept(asked)?;
+    check_accept(head)?;
     let resource_type = parse_resource_type(name)?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let operation = format!("fhir-validate {resource_type}");
     let place = (gateway.directory(resource_type), operation.as_str());
     check_purpose(gateway, caller, place.clone()).await?;
-    let received = receive_small(app, &asked.headers, body).await?;
-    let body = (!received.bytes.is_empty()).then(|| parse_operation_body(asked, &received.bytes));
-    let wanted = ValidateParameters::read(asked, body.transpose()?)?;
+    let received = receive_small(app, &head.headers, body).await?;
+    let body = (!received.bytes.is_empty()).then(|| parse_operation_body(head, &received.bytes));
+    let wanted = ValidateParameters::read(head, body.transpose()?)?;
     let is_mode = |mode: &str| matches!(mode, "create" | "update" | "delete" | "profile");
     if wanted.mode.as_deref().is_some_and(|mode| !is_mode(mode)) {
         return Err(ApiError::bad_request("mode must be create, update, delete or profile"));
@@ -125,8 +125,8 @@ async fn check(
     };
     audit_read_access(gateway, caller, place).await?;
     if wanted.mode.as_deref() == Some("delete") {
-        let words = "the content of the resource does not prevent its deletion";
-        let outcome = message(words, "informational", IssueSeverity::Information);
+        let description = "the content of the resource does not prevent its deletion";
+        let outcome = message(description, "informational", IssueSeverity::Information);
         return Ok(json_response(200, &outcome));
     }
     if resource["resourceType"] != resource_type {
@@ -134,7 +134,7 @@ async fn check(
         let problem = FhirError::new(ErrorCode::FhirStructure, "resourceType", reason);
         return Ok(json_response(200, &schema_fhir::outcome::error_outcome(&[problem])));
     }
-    let base_url = base_url(app, asked);
+    let base_url = base_url(app, head);
     let user = node_repository::read::scopes::without_scopes(caller);
     let searcher = Searcher::new(gateway, &user, &base_url);
     let known = StoredProfiles::load(&searcher, &resource, wanted.profile.as_deref()).await?;
@@ -154,16 +154,16 @@ fn validation_outcome(
     terminology: &dyn Terminology,
 ) -> Value {
     let codes = KnownCodes(terminology);
-    let asked = profile.and_then(|url| known.profile(url));
+    let requested = profile.and_then(|url| known.profile(url));
     let options = Validation {
         codes: Some(&codes),
         definitions: Some(known),
-        profiles: asked.into_iter().collect(),
+        profiles: requested.into_iter().collect(),
         ..Validation::default()
     };
     let found = validate(resource, &options);
     let mut issues: Vec<Value> = found.iter().map(issue_to_json).collect();
-    if let Some(url) = profile.filter(|_| asked.is_none()) {
+    if let Some(url) = profile.filter(|_| requested.is_none()) {
         let words = format!("the profile is not known to this server: {url}");
         issues.push(json!({
             "severity": "error", "code": "not-found", "details": { "text": words },

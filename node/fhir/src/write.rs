@@ -11,6 +11,7 @@ use node_gateway::dry_run::DryRunCommand;
 use node_gateway::error::ApiError;
 use node_gateway::traffic::{self, Arrival};
 use node_repository::backoff::Backoff;
+use node_repository::bundle::ProcessedBundle;
 use node_repository::exchange::{Exchange, Prefer};
 use node_repository::path::{key, parse_resource_type};
 use node_repository::read::check_purpose_and;
@@ -45,30 +46,62 @@ pub(crate) async fn process_write(
         Ok(()) => dispatch(&mut exchange, &sent).await,
         Err(error) => Err(error),
     };
+    if result
+        .as_ref()
+        .is_ok_and(|response| response.headers().contains_key(respond::DUPLICATE_HEADER))
+    {
+        app.metrics.count(Count::Duplicate);
+    }
+    record_result(app, &exchange, &sent, result).await
+}
+
+/// Like [`process_write`] for a JSON Bundle, but returns the result of each entry instead of an
+/// HTTP response.
+pub(crate) async fn process_bundle(
+    app: &Arc<App>,
+    sent: &RawWrite,
+    base_url: &str,
+) -> Result<ProcessedBundle, ApiError> {
+    let exchange = Exchange { backoff: Backoff::of_bundle(), ..exchange(app, sent, base_url) };
+    let result = match authorise(&exchange, "POST", &["fhir"]).await {
+        Ok(()) => bundle::process(&exchange).boxed().await,
+        Err(error) => Err(error),
+    };
+    if result.as_ref().is_ok_and(|processed| processed.duplicate) {
+        app.metrics.count(Count::Duplicate);
+    }
+    record_result(app, &exchange, sent, result).await
+}
+
+/// Counts an accepted write in the traffic statistics, or quarantines a rejected one.
+async fn record_result<T>(
+    app: &App,
+    exchange: &Exchange,
+    sent: &RawWrite,
+    result: Result<T, ApiError>,
+) -> Result<T, ApiError> {
     match result {
         Ok(response) => {
-            if response.headers().contains_key(respond::DUPLICATE_HEADER) {
-                app.metrics.count(Count::Duplicate);
-            }
-            let came = Arrival { kind: kind(&sent.target), ..Arrival::default() };
+            let arrival = Arrival { kind: kind(&sent.target), ..Arrival::default() };
             traffic::record_client_arrival(
                 &app.gateway,
                 &sent.caller,
                 exchange.source.as_str(),
-                &came,
+                &arrival,
             );
             Ok(response)
         }
         Err(error) => {
-            let entrance = RequestTarget::new(&sent.method, &sent.target).at(base_url);
+            let target = RequestTarget::new(&sent.method, &sent.target).at(&exchange.base_url);
             let media_type = sent.media_type.as_deref().unwrap_or(media_type::FHIR_JSON);
             let gateway = &app.gateway;
             let kept = rejection::keep(
                 gateway,
                 &sent.caller,
                 &exchange.source,
-                &entrance,
-                (&sent.raw, media_type),
+                &target,
+                &sent.raw,
+                media_type,
                 error,
             )
             .await;
@@ -87,7 +120,7 @@ pub(crate) async fn process_write(
 /// entry.
 pub async fn replay(app: &Arc<App>, sent: RawWrite, base_url: &str) -> Result<(), ApiError> {
     let mut exchange = exchange(app, &sent, base_url);
-    exchange.keeps_refused = false;
+    exchange.quarantines_rejected = false;
     read_body(&mut exchange, &sent).await?;
     dispatch(&mut exchange, &sent).await.map(|_| ())
 }
@@ -104,7 +137,7 @@ pub async fn dry_run_write(
 ) -> Result<Vec<DryRunCommand>, ApiError> {
     let mut exchange = exchange(app, sent, base_url);
     read_body(&mut exchange, sent).await?;
-    Box::pin(node_repository::dry_run::rehearse(&exchange, &sent.method, &sent.target)).await
+    Box::pin(node_repository::dry_run::simulate_write(&exchange, &sent.method, &sent.target)).await
 }
 
 fn exchange(app: &Arc<App>, sent: &RawWrite, base_url: &str) -> Exchange {
@@ -125,14 +158,27 @@ fn exchange(app: &Arc<App>, sent: &RawWrite, base_url: &str) -> Exchange {
         base_url: base_url.to_owned(),
         prefer: sent.prefer.as_deref().and_then(|text| Preferences::read(text).returns),
         limits: app.fhir_limits(),
-        keeps_refused: true,
-        patience: Backoff::NONE,
+        quarantines_rejected: true,
+        backoff: Backoff::NONE,
         is_archived: AtomicBool::new(false),
         withholds_texts: AtomicBool::new(false),
         is_record: AtomicBool::new(false),
         subjects: Default::default(),
         gateway,
     }
+}
+
+/// Checks the scopes, policies and purpose of use, and that the source is not a test system.
+async fn authorise(exchange: &Exchange, method: &str, parts: &[&str]) -> Result<(), ApiError> {
+    let operation = format!("fhir-{} {}", method.to_lowercase(), operand(parts));
+    let entity = exchange.gateway.directory(operand(parts));
+    let (gateway, caller) = (&exchange.gateway, &exchange.caller);
+    check_request(exchange, method, parts).await?;
+    let may = may_write(exchange, method, &entity, &operation)
+        || (parts.len() == 1 && only_reads(&exchange.body));
+    check_purpose_and(may, gateway, caller, entity, &operation).await?;
+    node_gateway::test_data::check_source(gateway, &exchange.source).await?;
+    Ok(())
 }
 
 async fn dispatch(exchange: &mut Exchange, sent: &RawWrite) -> Result<Response, ApiError> {
@@ -145,20 +191,13 @@ async fn dispatch(exchange: &mut Exchange, sent: &RawWrite) -> Result<Response, 
     if !is_conditional {
         respond::only_format_pairs(&node_gateway::query_string::pairs(query)?)?;
     }
-    let operation = format!("fhir-{} {}", sent.method.to_lowercase(), operand(&parts));
-    let entity = exchange.gateway.directory(operand(&parts));
-    let (gateway, caller) = (&exchange.gateway, &exchange.caller);
-    check_request(exchange, &sent.method, &parts).await?;
-    let may = may_write(exchange, &sent.method, &entity, &operation)
-        || (parts.len() == 1 && only_reads(&exchange.body));
-    check_purpose_and(may, gateway, caller, (entity, &operation)).await?;
-    node_gateway::test_data::check_source(gateway, &exchange.source).await?;
+    authorise(exchange, &sent.method, &parts).await?;
     let if_match = match &sent.if_match {
         Some(tag) => Some(if_match_version(tag, "If-Match")?),
         None => None,
     };
     if let ("POST", ["fhir"]) = (sent.method.as_str(), parts.as_slice()) {
-        exchange.patience = Backoff::of_bundle();
+        exchange.backoff = Backoff::of_bundle();
         // Boxed to erase the type; otherwise the futures that await this one exceed the compiler's
         // recursion limit.
         let processed = bundle::process(exchange).boxed().await?;
@@ -220,15 +259,15 @@ async fn write_matches(
     query: &str,
     if_match: Option<u64>,
 ) -> Result<WriteResult, ApiError> {
-    let condition = (parse_resource_type(parts.last().copied().unwrap_or_default())?, query);
+    let resource_type = parse_resource_type(parts.last().copied().unwrap_or_default())?;
     match sent.method.as_str() {
         // The condition belongs in `If-None-Exist`, but common clients put it in the query string.
-        "POST" => write::create(exchange, condition.0, Some(query)).await,
-        "PUT" => conditional::update(exchange, condition, if_match).await,
-        "DELETE" => conditional::delete_matches(exchange, condition, if_match).await,
+        "POST" => write::create(exchange, resource_type, Some(query)).await,
+        "PUT" => conditional::update(exchange, resource_type, query, if_match).await,
+        "DELETE" => conditional::delete_matches(exchange, resource_type, query, if_match).await,
         _ => {
             let patch = Patch::of_request(exchange, sent.media_type.as_deref())?;
-            conditional::patch_match(exchange, condition, (&patch, if_match)).await
+            conditional::patch_match(exchange, resource_type, query, &patch, if_match).await
         }
     }
 }

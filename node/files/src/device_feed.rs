@@ -145,13 +145,13 @@ pub async fn ingest_batch(
         message: Some(digest),
     };
     let command = Command::RecordSamples { summary, observations };
-    let write = DeviceWrite::check((gateway, caller), &origin, &device, &command).await?;
+    let write = DeviceWrite::check(gateway, caller, &origin, &device, &command).await?;
     let envelope = gateway.envelope(caller, &origin, device, command);
     let archive = Some(received.raw.clone()).filter(|raw| !raw.is_empty());
     let urgency = Urgency::Bulk;
     let attachments = Attachments { once: is_named, archive, urgency, ..Attachments::default() };
     let outcome = gateway.runtime.submit::<Device>(envelope, attachments).await?;
-    write.record((gateway, caller), &origin).await?;
+    write.record(gateway, caller, &origin).await?;
     gateway.shared.get::<Waveforms>().note(&curves);
     let was_done = matches!(outcome, Outcome::Repeated { .. });
     let recorded = match outcome.into_reply() {

@@ -36,7 +36,7 @@ pub(crate) async fn keep(
     });
     let patient = patient.unwrap_or_default();
     let target = format!("{PATH}?format={}&source={encoded}{patient}", format.as_str());
-    let refused = RejectedInput {
+    let rejected = RejectedInput {
         source: source.clone(),
         channel: CHANNEL,
         code: error.code,
@@ -45,10 +45,10 @@ pub(crate) async fn keep(
         raw: Phi::new(raw.to_vec()),
         content_type: RequestTarget::new("POST", &target).content_type(format.media_type()),
     };
-    match quarantine::keep(gateway, caller, refused).await {
+    match quarantine::keep(gateway, caller, rejected).await {
         Ok(id) => {
-            let came = Arrival { kind: format.as_str(), kept: Some(id), sent_at: None };
-            traffic::record_client_arrival(gateway, caller, source.as_str(), &came);
+            let arrival = Arrival { kind: format.as_str(), kept: Some(id), sent_at: None };
+            traffic::record_client_arrival(gateway, caller, source.as_str(), &arrival);
             error.quarantine = Some(id);
             error
         }

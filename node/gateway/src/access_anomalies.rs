@@ -75,7 +75,7 @@ pub fn find_anomalies(day: &Day, before: &[Day]) -> Vec<UnusualAccess> {
         let many = both.into_iter().filter(|(_, times, floor)| times.count >= *floor);
         return many.map(|(kind, times, _)| UnusualAccess { kind, times, usual: None }).collect();
     }
-    let judged = |kind, times: Occurrences, floor, of: &dyn Fn(&Day) -> u32| {
+    let evaluate = |kind, times: Occurrences, floor, of: &dyn Fn(&Day) -> u32| {
         let mut counts: Vec<u32> = before.iter().map(of).collect();
         counts.sort_unstable();
         // Use the 90th percentile, so that one or two exceptional days do not become the baseline.
@@ -85,10 +85,12 @@ pub fn find_anomalies(day: &Day, before: &[Day]) -> Vec<UnusualAccess> {
     };
     let outside = usual_ward(before).and_then(|home| {
         let count = |day: &Day| day.outside(&home).count;
-        judged(UnusualKind::Elsewhere(home.clone()), day.outside(&home), ELSEWHERE_MIN, &count)
+        evaluate(UnusualKind::Elsewhere(home.clone()), day.outside(&home), ELSEWHERE_MIN, &count)
     });
-    let charts = judged(UnusualKind::Charts, day.charts(), KNOWN.charts, &|day| day.charts().count);
-    let denied = judged(UnusualKind::Denied, day.denied(), KNOWN.denied, &|day| day.denied().count);
+    let charts =
+        evaluate(UnusualKind::Charts, day.charts(), KNOWN.charts, &|day| day.charts().count);
+    let denied =
+        evaluate(UnusualKind::Denied, day.denied(), KNOWN.denied, &|day| day.denied().count);
     let purposes = day.purposes().filter_map(|(purpose, times)| {
         let had = |day: &Day| day.purposes().any(|(known, _)| known == purpose);
         let is_new = times.count >= PURPOSE_MIN && !before.iter().any(had);

@@ -133,7 +133,7 @@ struct FeedWatcher {
     sender: mpsc::Sender<FeedEvent>,
     tail: AuditTail,
     /// The open alerts as last sent to the watcher.
-    told: BTreeMap<(EntityId, AlertId), Alert>,
+    notified: BTreeMap<(EntityId, AlertId), Alert>,
     scores: BTreeMap<(EntityId, ScoreModel), Score>,
 }
 
@@ -144,7 +144,7 @@ impl FeedWatcher {
             watch,
             sender,
             tail: AuditTail { next: BTreeMap::new() },
-            told: BTreeMap::new(),
+            notified: BTreeMap::new(),
             scores: BTreeMap::new(),
         }
     }
@@ -175,7 +175,7 @@ impl FeedWatcher {
             let mut now = BTreeSet::new();
             for (patient, concern) in self.concerns(patients).await? {
                 match concern {
-                    Concern::News => now.insert(patient),
+                    Concern::Lifecycle => now.insert(patient),
                     Concern::Nothing if !self.watch.scores => false,
                     Concern::Details | Concern::Nothing => later.insert(patient),
                 };
@@ -196,9 +196,9 @@ impl FeedWatcher {
         for some in patients.chunks(WATCH_PATIENTS_AT_ONCE_MAX) {
             let snapshot = self.gateway.runtime.snapshot().await?;
             let judged = some.iter().map(|(patient, sequence)| {
-                let first = self.told.range((patient.clone(), AlertId::default())..).next();
-                let is_told = first.is_some_and(|((one, _), _)| one == patient);
-                concern::of(&*snapshot, patient, *sequence, is_told)
+                let first = self.notified.range((patient.clone(), AlertId::default())..).next();
+                let was_notified = first.is_some_and(|((one, _), _)| one == patient);
+                concern::of(&*snapshot, patient, *sequence, was_notified)
             });
             let judged = futures::future::try_join_all(judged).await?;
             concerns.extend(some.iter().map(|(patient, _)| patient.clone()).zip(judged));
@@ -252,7 +252,7 @@ impl FeedWatcher {
         while let Some(rows) = reader.next_page::<Patient>(&*snapshot).await? {
             rows.iter().flat_map(|row| &row.events).for_each(|event| happened.take(event));
         }
-        self.told.extend(happened.previously_sent(patient, &open, &state.resolved_alerts));
+        self.notified.extend(happened.previously_sent(patient, &open, &state.resolved_alerts));
         self.send_alert_changes(patient, open).await?;
         if self.watch.scores { self.send_score_changes(patient).await } else { Ok(()) }
     }
@@ -271,7 +271,7 @@ impl FeedWatcher {
     /// alerts were sent earlier.
     async fn send_open_alerts(&mut self, mut after: Option<Bytes>) -> Result<(), WatchEnd> {
         let mut known: BTreeSet<EntityId> =
-            self.told.keys().map(|(patient, _)| patient.clone()).collect();
+            self.notified.keys().map(|(patient, _)| patient.clone()).collect();
         loop {
             self.send_cursor(Some(after.as_deref().unwrap_or_default().to_vec())).await?;
             let snapshot = self.gateway.runtime.snapshot().await?;
@@ -307,11 +307,11 @@ impl FeedWatcher {
         let patients: Vec<EntityId> = patients.into_iter().collect();
         let (gateway, caller) = (self.gateway.clone(), self.watch.caller.clone());
         let (gateway, caller) = (&gateway, &caller);
-        let asked = stream::iter(patients.clone()).map(|patient| async move {
+        let queries = stream::iter(patients.clone()).map(|patient| async move {
             let open = Box::pin(open_alerts(gateway, caller, &patient)).await;
             open.map(|open| (patient, open))
         });
-        let mut answers = asked.buffer_unordered(WATCH_PATIENTS_AT_ONCE_MAX);
+        let mut answers = queries.buffer_unordered(WATCH_PATIENTS_AT_ONCE_MAX);
         while let Some((patient, open)) = answers.try_next().await? {
             self.send_alert_changes(&patient, open).await?;
         }
@@ -329,21 +329,21 @@ impl FeedWatcher {
         open: Vec<Alert>,
     ) -> Result<(), WatchEnd> {
         let of_patient = (patient.clone(), AlertId::default())..;
-        let mut told: BTreeMap<AlertId, Alert> = self
-            .told
+        let mut notified: BTreeMap<AlertId, Alert> = self
+            .notified
             .range(of_patient)
             .take_while(|((one, _), _)| one == patient)
             .map(|((_, id), alert)| (id.clone(), alert.clone()))
             .collect();
         for alert in open {
-            let before = told.remove(&alert.id);
+            let before = notified.remove(&alert.id);
             if before.as_ref() != Some(&alert) {
-                self.told.insert((patient.clone(), alert.id.clone()), alert.clone());
+                self.notified.insert((patient.clone(), alert.id.clone()), alert.clone());
                 self.send_feed_event(FeedEvent::Alert(patient.clone(), Box::new(alert))).await?;
             }
         }
-        for (id, mut alert) in told {
-            self.told.remove(&(patient.clone(), id));
+        for (id, mut alert) in notified {
+            self.notified.remove(&(patient.clone(), id));
             alert.status = AlertStatus::Resolved;
             alert.changed_at = self.gateway.runtime.now();
             self.send_feed_event(FeedEvent::Alert(patient.clone(), Box::new(alert))).await?;

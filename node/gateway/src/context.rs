@@ -203,8 +203,8 @@ impl Gateway {
     ) -> Result<Withheld, SubmitError> {
         let snapshot = self.runtime.snapshot().await?;
         let known = self.runtime.cached_state::<Patient>(&*snapshot, patient).await?;
-        let asked = (patient, &known.state);
-        let labels = self.runtime.withheld_labels::<Patient>(caller.access_request(), asked);
+        let subject = (patient, &known.state);
+        let labels = self.runtime.withheld_labels::<Patient>(caller.access_request(), subject);
         Ok(Withheld::of(&known.state, &labels))
     }
 

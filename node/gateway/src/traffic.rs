@@ -91,7 +91,7 @@ impl Arrivals {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note(&self, tenant: &TenantId, source: &str, now: (Timestamp, i64), came: &Arrival<'_>) {
+    fn note(&self, tenant: &TenantId, source: &str, now: (Timestamp, i64), arrival: &Arrival<'_>) {
         let mut inside = self.lock_state();
         if !inside.counted.contains_key(tenant) {
             inside.counted.insert(tenant.clone(), BTreeMap::new());
@@ -105,7 +105,7 @@ impl Arrivals {
                 sources.insert(name.to_owned(), SourceCounts::default());
             }
             if let Some(counted) = sources.get_mut(name) {
-                counted.tally.note(now, came);
+                counted.tally.note(now, arrival);
                 counted.has_news = true;
             }
         }
@@ -113,15 +113,20 @@ impl Arrivals {
 }
 
 /// Counts a message that was accepted or quarantined.
-pub fn record_arrival(gateway: &Gateway, source: &str, came: &Arrival<'_>) {
+pub fn record_arrival(gateway: &Gateway, source: &str, arrival: &Arrival<'_>) {
     let now = gateway.runtime.now();
     let day = gateway.limits.zone().day(now);
-    gateway.shared.get::<Arrivals>().note(&gateway.tenant, source, (now, day), came);
+    gateway.shared.get::<Arrivals>().note(&gateway.tenant, source, (now, day), arrival);
 }
 
 /// Counts a message from a system that is identified by its principal, such as a FHIR client.
 /// Messages from human users are not a feed and are not counted.
-pub fn record_client_arrival(gateway: &Gateway, caller: &Caller, source: &str, came: &Arrival<'_>) {
+pub fn record_client_arrival(
+    gateway: &Gateway,
+    caller: &Caller,
+    source: &str,
+    arrival: &Arrival<'_>,
+) {
     let is_person = match &caller.authority {
         Authority::Granted(grant) => {
             grant.roles.iter().any(|role| HUMAN_ROLES.contains(&role.as_str()))
@@ -129,7 +134,7 @@ pub fn record_client_arrival(gateway: &Gateway, caller: &Caller, source: &str, c
         Authority::Unproven | Authority::Internal => false,
     };
     if !is_person {
-        record_arrival(gateway, source, came);
+        record_arrival(gateway, source, arrival);
     }
 }
 
@@ -213,9 +218,9 @@ pub async fn run(gateway: Gateway, node: String, mut stopping: watch::Receiver<b
         goes_on = tokio::time::timeout(pause, stopping.wait_for(|stop| *stop)).await.is_err();
         // Shutdown waits only briefly for the store. At worst, the most recent messages are not
         // counted.
-        let patience = if goes_on { pause } else { Duration::from_millis(LAST_WRITE_MS_MAX) };
+        let wait = if goes_on { pause } else { Duration::from_millis(LAST_WRITE_MS_MAX) };
         let written = tokio::select! {
-            written = tokio::time::timeout(patience, write(&gateway, &node)) => written,
+            written = tokio::time::timeout(wait, write(&gateway, &node)) => written,
             _ = stopping.wait_for(|stop| *stop), if goes_on => continue,
         };
         if !matches!(written, Ok(Ok(()))) {
@@ -227,20 +232,20 @@ pub async fn run(gateway: Gateway, node: String, mut stopping: watch::Receiver<b
 
 async fn write(gateway: &Gateway, node: &str) -> Result<(), SubmitError> {
     let arrivals = gateway.shared.get::<Arrivals>();
-    let news: Vec<(TenantId, String, bool)> = {
+    let changed: Vec<(TenantId, String, bool)> = {
         let inside = arrivals.lock_state();
         let all = inside.counted.iter().flat_map(|(tenant, sources)| {
-            let news = sources.iter().filter(|(_, counted)| counted.has_news);
-            news.map(|(source, counted)| (tenant.clone(), source.clone(), counted.is_whole))
+            let changed = sources.iter().filter(|(_, counted)| counted.has_news);
+            changed.map(|(source, counted)| (tenant.clone(), source.clone(), counted.is_whole))
         });
         all.collect()
     };
-    if news.is_empty() {
+    if changed.is_empty() {
         return Ok(());
     }
     let snapshot = gateway.runtime.snapshot().await?;
     let mut earlier = BTreeMap::new();
-    for (tenant, source, _) in news.iter().filter(|(.., is_whole)| !is_whole) {
+    for (tenant, source, _) in changed.iter().filter(|(.., is_whole)| !is_whole) {
         let row = snapshot.get(&key(tenant, source, node)).await?;
         // If a row cannot be decoded, count from zero: continuing matters more than the old counts.
         let tally = row.and_then(|row| serde_json::from_slice::<Tally>(&row).ok());
@@ -250,7 +255,7 @@ async fn write(gateway: &Gateway, node: &str) -> Result<(), SubmitError> {
     let mut written = BTreeSet::new();
     {
         let mut inside = arrivals.lock_state();
-        for (tenant, source, _) in news {
+        for (tenant, source, _) in changed {
             let sources = inside.counted.get_mut(&tenant);
             let Some(counted) = sources.and_then(|sources| sources.get_mut(&source)) else {
                 continue;

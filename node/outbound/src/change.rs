@@ -157,8 +157,8 @@ impl Changes<'_> {
         let is_stated = |one: &Change| {
             is_person(one) && one.version == 0 && !matches!(one.action, Action::Alert(_))
         };
-        let mut is_told = self.found.iter().any(|one| is_person(one) && one.version > 0);
-        self.found.retain(|one| !is_stated(one) || !std::mem::replace(&mut is_told, true));
+        let mut is_reported = self.found.iter().any(|one| is_person(one) && one.version > 0);
+        self.found.retain(|one| !is_stated(one) || !std::mem::replace(&mut is_reported, true));
         if first == 1 {
             let stated = self.found.iter_mut().filter(|one| is_stated(one));
             stated.for_each(|one| one.action = Action::Created);

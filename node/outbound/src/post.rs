@@ -41,11 +41,11 @@ pub(crate) struct HookRequest {
 pub(crate) async fn post(
     dial: &Arc<dyn Dial>,
     letter: HookRequest,
-    patience: Duration,
+    time_limit: Duration,
 ) -> Result<(), String> {
-    match tokio::time::timeout(patience, send(dial, letter)).await {
+    match tokio::time::timeout(time_limit, send(dial, letter)).await {
         Ok(sent) => sent,
-        Err(_) => Err(format!("no answer within {} seconds", patience.as_secs())),
+        Err(_) => Err(format!("no answer within {} seconds", time_limit.as_secs())),
     }
 }
 

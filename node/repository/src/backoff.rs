@@ -76,13 +76,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn backoff_expires_and_other_failures_are_returned_immediately() {
         let begun_at = Instant::now();
-        let patience = Backoff::of_bundle();
-        assert_eq!(patience.retry_while_overloaded(|| ready(Err::<(), _>(FULL))).await, Err(FULL));
+        let backoff = Backoff::of_bundle();
+        assert_eq!(backoff.retry_while_overloaded(|| ready(Err::<(), _>(FULL))).await, Err(FULL));
         let waited = begun_at.elapsed();
         let most = Duration::from_millis(BUNDLE_CAPACITY_WAIT_MS_MAX);
         assert!(waited <= most && waited + Duration::from_secs(1) > most, "{waited:?}");
         let stopping = || ready(Err::<(), _>(SubmitError::ShuttingDown));
-        assert_eq!(patience.retry_while_overloaded(stopping).await, Err(SubmitError::ShuttingDown));
+        assert_eq!(backoff.retry_while_overloaded(stopping).await, Err(SubmitError::ShuttingDown));
         assert_eq!(begun_at.elapsed(), waited);
     }
 }

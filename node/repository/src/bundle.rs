@@ -5,11 +5,13 @@
 pub(crate) mod batch;
 pub mod ids;
 pub(crate) mod imported_ids;
+pub(crate) mod input;
 pub(super) mod linked;
 pub(crate) mod references;
 pub mod responses;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use actors_patient::command::WriteMode;
@@ -17,20 +19,20 @@ use actors_patient::matching::Intent;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
 use batch::BatchWrites;
+use input::BundleInput;
 use node_gateway::error::ApiError;
 use node_gateway::renewed_snapshot::RenewedSnapshot;
 use node_gateway::test_data;
 use references::{ResolvedEntries, resolve_entries};
 use responses::{EntryOutcomes, EntryResult, check_gets, entry_problems, execute_gets};
 use schema_fhir::bundle::{BundleEntry, BundleKind, Method, Target};
-use schema_fhir::{BundlePlan, FhirError, Resource, check_entries, entry_texts};
+use schema_fhir::{BundlePlan, FhirError, entry_texts};
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use serde_json::{Value, json};
 
 use crate::exchange::Exchange;
-use crate::limits::PARSE_INLINE_BYTES_MAX;
 use crate::read::audit_read_access;
 use crate::write::conditional_create::{CONFLICT_ATTEMPTS_MAX, is_lost_race};
 use crate::write::deletion::plan_delete;
@@ -54,20 +56,37 @@ pub struct ProcessedBundle {
     pub transient_failure: Option<ApiError>,
 }
 
-/// Processes a Bundle.
+/// Processes the Bundle in the body of a request.
 ///
 /// # Errors
 /// Returns the reason if nothing was stored.
 pub async fn process(exchange: &Exchange) -> Result<ProcessedBundle, ApiError> {
-    let mut plan = read_plan(exchange).await?;
+    process_input(exchange, &BundleInput::Body(exchange.body.clone())).await
+}
+
+/// Processes a Bundle that was converted from another format, such as C-CDA or DICOM.
+///
+/// # Errors
+/// Returns the reason if nothing was stored.
+pub async fn process_converted(
+    exchange: &Exchange,
+    bundle: Arc<Value>,
+) -> Result<ProcessedBundle, ApiError> {
+    let input = BundleInput::converted(bundle, &exchange.limits)?;
+    process_input(exchange, &input).await
+}
+
+async fn process_input(
+    exchange: &Exchange,
+    input: &BundleInput,
+) -> Result<ProcessedBundle, ApiError> {
     let mut before = Vec::new();
     for _ in 0..CONFLICT_ATTEMPTS_MAX {
-        if let Some(processed) = Box::pin(try_to_process(exchange, plan, &mut before)).await? {
+        // If a concurrent request creates the resource of a conditional entry first, the next
+        // attempt assigns all IDs again, so that references point to that resource.
+        if let Some(processed) = Box::pin(try_to_process(exchange, input, &mut before)).await? {
             return Ok(processed);
         }
-        // A concurrent request created the resource of a conditional entry first. Assign all IDs
-        // again, so that references point to that resource.
-        plan = read_plan(exchange).await?;
     }
     Err(SubmitError::Precondition.into())
 }
@@ -76,14 +95,15 @@ pub async fn process(exchange: &Exchange) -> Result<ProcessedBundle, ApiError> {
 /// `before` contains the resources that earlier attempts created.
 async fn try_to_process(
     exchange: &Exchange,
-    mut plan: BundlePlan,
+    input: &BundleInput,
     before: &mut Vec<StoredWrite>,
 ) -> Result<Option<ProcessedBundle>, ApiError> {
+    let mut plan = input.plan(exchange).await?;
     let snapshot = RenewedSnapshot::begin(&exchange.gateway.runtime).await?;
     let names = resolve_entries(exchange, &snapshot, &mut plan).await?;
     exchange.is_record.fetch_or(plan.kind != BundleKind::Transaction, Ordering::Relaxed);
-    let mut answers = EntryOutcomes::new(&plan);
-    let planned = plan_entries(exchange, &snapshot, &plan, &names, &mut answers).await?;
+    let mut outcomes = EntryOutcomes::new(&plan);
+    let planned = plan_entries(exchange, &snapshot, &plan, &names, &mut outcomes).await?;
     drop(snapshot);
     // A GET entry that the caller's scopes deny must fail the whole transaction, so try the GET
     // entries before anything is stored.
@@ -100,80 +120,55 @@ async fn try_to_process(
     }
     match plan.kind {
         BundleKind::Transaction => {
-            if let Some(problem) = answers.first_rejection() {
+            if let Some(problem) = outcomes.first_rejection() {
                 return Err(problem);
             }
             let Some(stored) = store_transaction(exchange, planned).await? else {
                 return Ok(None);
             };
-            answers.add_stored(exchange, stored);
+            outcomes.add_stored(exchange, stored);
         }
         BundleKind::Batch | BundleKind::Collection => {
             let batch = BatchWrites { exchange, bundle: &plan, names: &names };
             let Some(results) = batch.store(planned, before).await else { return Ok(None) };
-            answers.add_stored(exchange, std::mem::take(before));
+            outcomes.add_stored(exchange, std::mem::take(before));
             for (index, result) in results {
                 match result {
-                    Ok(Some(stored)) => answers.add_stored(exchange, vec![stored]),
-                    Ok(None) => answers.record_nothing_deleted(index),
-                    Err(error) => answers.record_rejection(index, error),
+                    Ok(Some(stored)) => outcomes.add_stored(exchange, vec![stored]),
+                    Ok(None) => outcomes.record_nothing_deleted(index),
+                    Err(error) => outcomes.record_rejection(index, error),
                 }
             }
         }
     }
-    if let Some(refusal) = answers.first_rejection().filter(|_| !exchange.keeps_refused) {
+    if let Some(refusal) = outcomes.first_rejection().filter(|_| !exchange.quarantines_rejected) {
         return Err(refusal);
     }
-    let quarantined = quarantine_rejected_entries(exchange, &plan, &mut answers).await;
-    let mut failures = answers.rejected_entries().into_iter().map(|(_, error)| error);
+    let quarantined = quarantine_rejected_entries(exchange, input, &plan, &mut outcomes).await;
+    let mut failures = outcomes.rejected_entries().into_iter().map(|(_, error)| error);
     let transient_failure = failures.find(|error| error.status >= 500 || error.status == 429);
-    execute_gets(exchange, &plan, &mut answers).await;
+    execute_gets(exchange, &plan, &mut outcomes).await;
     if is_strict
         && is_read_only
         && let Some((_, denial)) =
-            answers.rejected_entries().into_iter().find(|(_, one)| one.status == 403)
+            outcomes.rejected_entries().into_iter().find(|(_, one)| one.status == 403)
     {
         return Err(denial);
     }
-    let duplicate = answers.is_duplicate();
-    let entries = answers.results();
-    let bundle = answers.into_bundle(plan.kind);
+    let duplicate = outcomes.is_duplicate();
+    let entries = outcomes.results();
+    let bundle = outcomes.into_bundle(plan.kind);
     Ok(Some(ProcessedBundle { bundle, entries, duplicate, quarantined, transient_failure }))
 }
 
-pub(crate) async fn read_plan(exchange: &Exchange) -> Result<BundlePlan, ApiError> {
-    let (raw, limits) = (exchange.body.clone(), exchange.limits);
-    let accepts_test_data = exchange.gateway.limits.accepts_test_data;
-    let parse = move || {
-        let bundle = check_entries(&raw, &limits).and_then(|()| Resource::parse(&raw, &limits));
-        let bundle = bundle.and_then(|bundle| {
-            test_data::check_bundle(accepts_test_data, &bundle).map(|()| bundle)
-        });
-        BundlePlan::parse(bundle.map_err(|problem| vec![problem])?, &limits)
-    };
-    let parsed = if exchange.body.len() <= PARSE_INLINE_BYTES_MAX {
-        parse()
-    } else {
-        let parsed = exchange.gateway.offload.run(parse).await;
-        parsed.map_err(|_| SubmitError::OutcomeUnknown)?
-    };
-    let mut plan = parsed?;
-    for entry in &mut plan.entries {
-        if let (Some(name), Some(condition)) = (entry.resource_type(), &mut entry.if_none_exist) {
-            *condition = crate::write::condition::query_of(name, condition).to_owned();
-        }
-    }
-    Ok(plan)
-}
-
 /// Plans every entry that writes. Entries that cannot be planned are recorded as rejected in
-/// `answers`.
+/// `outcomes`.
 async fn plan_entries(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
     bundle: &BundlePlan,
     names: &ResolvedEntries,
-    answers: &mut EntryOutcomes,
+    outcomes: &mut EntryOutcomes,
 ) -> Result<Vec<PlannedWrite>, ApiError> {
     let mut planned = Vec::new();
     let mut problems: Vec<FhirError> = Vec::new();
@@ -186,9 +181,9 @@ async fn plan_entries(
         match plan_entry(exchange, snapshot, entry, names).await {
             Ok(EntryPlan::Write(write)) => planned.push(*write),
             Ok(EntryPlan::Found(key)) => {
-                answers.record_existing_match(exchange, snapshot, entry.index, key).await?
+                outcomes.record_existing_match(exchange, snapshot, entry.index, key).await?
             }
-            Ok(EntryPlan::Nothing) => answers.record_nothing_deleted(entry.index),
+            Ok(EntryPlan::Nothing) => outcomes.record_nothing_deleted(entry.index),
             Err(error) if !error.concerns_content() && error.status >= 500 => return Err(error),
             Err(error) if bundle.kind == BundleKind::Transaction => {
                 problems.extend(entry_problems(entry.index, &error));
@@ -197,7 +192,7 @@ async fn plan_entries(
                 if patient_reference::is_rejected_patient(entry, &error) {
                     strangers.extend(entry.id.clone());
                 }
-                answers.record_rejection(entry.index, error);
+                outcomes.record_rejection(entry.index, error);
             }
         }
     }
@@ -207,7 +202,7 @@ async fn plan_entries(
             let is_theirs =
                 entry.is_some_and(|one| !one.referenced_patient_ids().is_disjoint(&strangers));
             if is_theirs {
-                answers.record_rejection(
+                outcomes.record_rejection(
                     plan.index,
                     patient_reference::rejected_patient_error(plan.index),
                 );
@@ -258,8 +253,7 @@ pub(crate) async fn plan_entry(
     }
     let mode = match entry.method {
         Method::Delete => {
-            let wanted = (entry.index, key);
-            let planned = plan_delete(exchange, snapshot, wanted, entry.if_match).await?;
+            let planned = plan_delete(exchange, snapshot, entry.index, key, entry.if_match).await?;
             return Ok(
                 planned.map_or(EntryPlan::Nothing, |planned| EntryPlan::Write(Box::new(planned)))
             );
@@ -274,8 +268,16 @@ pub(crate) async fn plan_entry(
             };
             let (mut what, prefix) = (Patch::of_entry(resource)?, format!("{place}."));
             what.resolve(&names.placeholders)?;
-            let (wanted, how) = ((entry.index, key, prefix.as_str()), (&what, entry.if_match));
-            let planned = Box::pin(plan_patch(exchange, snapshot, wanted, how)).await?;
+            let planned = Box::pin(plan_patch(
+                exchange,
+                snapshot,
+                entry.index,
+                key,
+                &prefix,
+                &what,
+                entry.if_match,
+            ))
+            .await?;
             return Ok(EntryPlan::Write(Box::new(planned)));
         }
         Method::Get => return unsupported("a GET entry is not a write"),
@@ -283,7 +285,7 @@ pub(crate) async fn plan_entry(
     let Some(resource) = &entry.resource else {
         return unsupported("the entry has no resource");
     };
-    let wanted = WriteRequest {
+    let request = WriteRequest {
         index: entry.index,
         mode,
         if_match: entry.if_match,
@@ -292,7 +294,7 @@ pub(crate) async fn plan_entry(
         prefix: &format!("{place}."),
         claim: names.claims.get(&entry.index).cloned(),
     };
-    let mut planned = plan_at(exchange, snapshot, wanted, names.owners.get(&entry.index)).await?;
+    let mut planned = plan_at(exchange, snapshot, request, names.owners.get(&entry.index)).await?;
     planned.rows.extend(names.origins.get(&entry.index).cloned());
     Ok(EntryPlan::Write(Box::new(planned)))
 }
@@ -412,21 +414,23 @@ async fn conflicts(
 /// Quarantines each entry that was rejected because of its content, as a bundle of its own.
 async fn quarantine_rejected_entries(
     exchange: &Exchange,
+    input: &BundleInput,
     plan: &BundlePlan,
-    answers: &mut EntryOutcomes,
+    outcomes: &mut EntryOutcomes,
 ) -> Vec<u64> {
-    let refused = answers.rejected_entries();
+    let rejected = outcomes.rejected_entries();
     let mut kept = Vec::new();
-    if refused.is_empty() {
+    if rejected.is_empty() {
         return kept;
     }
-    let sent = entry_texts(&exchange.body);
+    let body = input.to_json();
+    let sent = entry_texts(&body);
     let type_code = match plan.kind {
         BundleKind::Transaction => "transaction",
         BundleKind::Batch => "batch",
         BundleKind::Collection => "collection",
     };
-    for (index, error) in refused {
+    for (index, error) in rejected {
         let alone =
             sent.get(index).and_then(|text| schema_budget::json::parse_unchecked(text).ok());
         let alone = alone.map(|mut entry| {
@@ -441,10 +445,10 @@ async fn quarantine_rejected_entries(
             bundle.to_string()
         });
         // An entry that cannot be separated is quarantined with the entire bundle (LOSS-1).
-        let alone = alone.as_ref().map_or(&exchange.body[..], String::as_bytes);
+        let alone = alone.as_ref().map_or(&body[..], String::as_bytes);
         let error = rejection::quarantine_entry(exchange, alone, error).await;
         kept.extend(error.quarantine);
-        answers.record_rejection(index, error);
+        outcomes.record_rejection(index, error);
     }
     kept
 }

@@ -12,8 +12,9 @@ use schema_fhir::bundle::Method;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityKind;
 
+use crate::bundle::input::BundleInput;
 use crate::bundle::references::resolve_entries;
-use crate::bundle::{EntryPlan, plan_entry, read_plan};
+use crate::bundle::{EntryPlan, plan_entry};
 use crate::exchange::Exchange;
 use crate::path::{key, parse_resource_type};
 use crate::write::parse_and_validate;
@@ -25,7 +26,7 @@ use crate::write::store::patient_command;
 ///
 /// # Errors
 /// Returns the error with which the write would be rejected.
-pub async fn rehearse(
+pub async fn simulate_write(
     exchange: &Exchange,
     method: &str,
     target: &str,
@@ -58,9 +59,9 @@ pub async fn rehearse(
         records: BTreeMap::new(),
     };
     let mut acts = Vec::new();
-    let all = planned.into_iter().flat_map(|mut asked| {
-        let companions = std::mem::take(&mut asked.companions);
-        std::iter::once(asked).chain(companions)
+    let all = planned.into_iter().flat_map(|mut requested| {
+        let companions = std::mem::take(&mut requested.companions);
+        std::iter::once(requested).chain(companions)
     });
     for PlannedWrite { owner, write, .. } in all {
         if owner.kind() == EntityKind::Patient {
@@ -85,13 +86,13 @@ async fn of_one(
     }
     let snapshot = exchange.gateway.runtime.snapshot().await?;
     let resource = &resource;
-    let wanted =
+    let request =
         WriteRequest { index: 0, mode, if_match: None, resource, digest, prefix: "", claim: None };
-    plan(exchange, &*snapshot, wanted).await
+    plan(exchange, &*snapshot, request).await
 }
 
 async fn of_bundle(exchange: &Exchange) -> Result<Vec<PlannedWrite>, ApiError> {
-    let mut plan = read_plan(exchange).await?;
+    let mut plan = BundleInput::Body(exchange.body.clone()).plan(exchange).await?;
     let snapshot = RenewedSnapshot::begin(&exchange.gateway.runtime).await?;
     let names = resolve_entries(exchange, &snapshot, &mut plan).await?;
     let mut planned = Vec::new();

@@ -97,9 +97,9 @@ fn collect(resource: &Value, found: &mut BTreeSet<ResourceKey>) -> bool {
     if linked::is_filed(&key.resource_type) {
         found.extend(linked::patients::sources(resource));
     }
-    let is_told = !key.id.is_empty() && !linked::TYPES.contains(&key.resource_type.as_str());
+    let is_reported = !key.id.is_empty() && !linked::TYPES.contains(&key.resource_type.as_str());
     found.insert(key);
-    is_told
+    is_reported
 }
 
 fn collect_patients(value: &Value, found: &mut BTreeSet<ResourceKey>) {

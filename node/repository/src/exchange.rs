@@ -43,7 +43,7 @@ pub struct Exchange {
     pub content: MessageDigest,
     /// The bytes as received.
     pub raw: Bytes,
-    /// The same content as JSON.
+    /// The same content as JSON. Empty if the data did not come from a FHIR client.
     pub body: Bytes,
     /// Digest of [`Exchange::raw`].
     pub message: MessageDigest,
@@ -57,9 +57,9 @@ pub struct Exchange {
     pub limits: FhirLimits,
     /// Whether rejected entries of a batch are quarantined. False when a quarantined message is
     /// replayed, because that message is already in quarantine.
-    pub keeps_refused: bool,
+    pub quarantines_rejected: bool,
     /// The backoff policy used while waiting for capacity.
-    pub patience: Backoff,
+    pub backoff: Backoff,
     /// Whether the raw message is already archived, so that commands need not carry it.
     pub is_archived: AtomicBool,
     /// Whether the request patches a resource that contains texts the caller may not see.
@@ -75,12 +75,14 @@ pub struct Exchange {
 
 impl Exchange {
     /// Creates the context for data that did not come from a FHIR client. `raw` is the original
-    /// message and `body` is its FHIR representation.
+    /// message.
     pub fn internal(
         gateway: &Gateway,
         caller: &Caller,
-        (source, message, received_at): (SourceId, MessageDigest, Timestamp),
-        (raw, body): (Bytes, Bytes),
+        source: SourceId,
+        message: MessageDigest,
+        received_at: Timestamp,
+        raw: Bytes,
     ) -> Self {
         let command = gateway.fresh_id();
         Self {
@@ -93,14 +95,14 @@ impl Exchange {
             command,
             is_archived: AtomicBool::new(raw.is_empty()),
             raw,
-            body,
+            body: Bytes::new(),
             message,
             received_at,
             base_url: String::new(),
             prefer: None,
             limits: FhirLimits::default(),
-            keeps_refused: false,
-            patience: Backoff::NONE,
+            quarantines_rejected: false,
+            backoff: Backoff::NONE,
             is_record: AtomicBool::new(true),
             subjects: Default::default(),
         }

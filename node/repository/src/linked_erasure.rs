@@ -157,9 +157,8 @@ pub async fn erase(
         let exchange = filing::exchange(gateway, &filing::node());
         let operation = format!("fhir-redact {}", key.resource_type);
         if *is_sole {
-            let wanted = (0, key.clone());
             let planned =
-                Box::pin(plan_delete(&exchange, &snapshot, wanted, Some(*version))).await?;
+                Box::pin(plan_delete(&exchange, &snapshot, 0, key.clone(), Some(*version))).await?;
             filing::commit(&exchange, &operation, planned.into_iter().collect()).await?;
         } else {
             filing::rewrite(&exchange, &operation, rest.clone(), *version).await?;

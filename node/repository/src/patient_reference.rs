@@ -115,8 +115,8 @@ async fn record_of_patient_resource(
     let described = DescribedPatient::of(resource.value());
     let carries_id = described.identifiers.iter().any(|one| one.value.expose() == id);
     let intent = if carries_id { Intent::Update } else { Intent::Reference };
-    let selected = (&patient, intent);
-    if described.verify(&exchange.gateway, snapshot, selected, &|_| false).await?.is_some() {
+    if described.verify(&exchange.gateway, snapshot, &patient, intent, &|_| false).await?.is_some()
+    {
         return Err(mismatch(PLACE, "the id is the record number of another patient"));
     }
     Ok(patient)
@@ -160,10 +160,10 @@ pub(crate) async fn check_condition(
     let stated = pairs(condition)?;
     let tokens = stated.iter().filter(|(name, _)| name.starts_with("identifier"));
     let values: Vec<&str> = tokens.flat_map(|(_, token)| token.split([',', '|'])).collect();
-    let selected = (&gateway.patient(id), intent);
+    let patient = gateway.patient(id);
     let described = DescribedPatient::of(resource.value());
     let selects = |value: &str| values.contains(&value);
-    match described.verify(gateway, snapshot, selected, &selects).await? {
+    match described.verify(gateway, snapshot, &patient, intent, &selects).await? {
         Some(conflict) => Err(mismatch("Patient", conflict.reason())),
         None => Ok(()),
     }

@@ -69,7 +69,8 @@ pub fn read_origin(gateway: &Gateway) -> Origin {
 pub async fn audit_failed_read(
     gateway: &Gateway,
     caller: &Caller,
-    (entity, operation): (EntityId, &str),
+    entity: EntityId,
+    operation: &str,
     error: ApiError,
 ) -> ApiError {
     let outcome = if matches!(error.status, 401 | 403) {
@@ -110,9 +111,9 @@ pub async fn audit_read_access(
 pub async fn audit_empty_result(
     gateway: &Gateway,
     caller: &Caller,
-    desk: (EntityId, &str),
+    audit_target: (EntityId, &str),
 ) -> Result<(), SubmitError> {
-    let disclosure = Disclosure::new(gateway, caller, desk).via("fhir");
+    let disclosure = Disclosure::new(gateway, caller, audit_target).via("fhir");
     Box::pin(disclosure.release(())).await.map(Disclosed::into_inner)
 }
 
@@ -129,7 +130,7 @@ pub async fn check_purpose(
 ) -> Result<(), ApiError> {
     let is_allowed = gateway.is_allowed(caller, AuditAction::Read, (&entity, operation))
         || gateway.is_own_record(caller, &entity, operation).await?;
-    check_purpose_and(is_allowed, gateway, caller, (entity, operation)).await
+    check_purpose_and(is_allowed, gateway, caller, entity, operation).await
 }
 
 /// Like `check_purpose`, but with a policy decision `is_allowed` that the caller obtained for an
@@ -142,18 +143,19 @@ pub async fn check_purpose_and(
     is_allowed: bool,
     gateway: &Gateway,
     caller: &Caller,
-    (entity, operation): (EntityId, &str),
+    entity: EntityId,
+    operation: &str,
 ) -> Result<(), ApiError> {
     if actors_core::purpose::check(&caller.purpose).is_ok() {
         if is_allowed {
             return Ok(());
         }
         let error = ApiError::new(ErrorCode::AccessDenied, "no policy allows this");
-        return Err(audit_failed_read(gateway, caller, (entity, operation), error).await);
+        return Err(audit_failed_read(gateway, caller, entity, operation, error).await);
     }
     let reason = "the purpose of use is missing or not accepted";
     let error = ApiError::new(ErrorCode::PurposeRefused, reason);
-    Err(audit_failed_read(gateway, caller, (entity, operation), error).await)
+    Err(audit_failed_read(gateway, caller, entity, operation, error).await)
 }
 
 /// Reads the current version of a resource, or the given one. A patient can also be identified by
@@ -177,10 +179,10 @@ pub async fn read(
         key.id = match resolve_patient_name(gateway, &*snapshot, &key.id).await? {
             NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => patient.key().to_owned(),
             NameMatch::Several(one) => {
-                let place = (one, "fhir-read Patient");
-                check_purpose(gateway, caller, place.clone()).await?;
+                let (entity, operation) = (one, "fhir-read Patient");
+                check_purpose(gateway, caller, (entity.clone(), operation)).await?;
                 let error = ApiError::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER);
-                return Err(audit_failed_read(gateway, caller, place, error).await);
+                return Err(audit_failed_read(gateway, caller, entity, operation, error).await);
             }
         };
         owner = resource_index::owner(&*snapshot, tenant, &key.resource_type, &key.id).await?;
@@ -189,9 +191,9 @@ pub async fn read(
         && let Err(error) =
             resource_index::check_unshared(&*snapshot, tenant, (&key.resource_type, &key.id)).await
     {
-        let place = (owner.entity.clone(), "fhir-read Observation");
-        check_purpose(gateway, caller, place.clone()).await?;
-        return Err(audit_failed_read(gateway, caller, place, error).await);
+        let (entity, operation) = (owner.entity.clone(), "fhir-read Observation");
+        check_purpose(gateway, caller, (entity.clone(), operation)).await?;
+        return Err(audit_failed_read(gateway, caller, entity, operation, error).await);
     }
     let former = match (&owner, version) {
         (Some(owner), Some(version)) => {
@@ -202,8 +204,8 @@ pub async fn read(
     drop(snapshot);
     if key.resource_type == "Patient" && owner.is_none() {
         let record = gateway.patient(&key.id);
-        let shown = read_person(gateway, caller, key, version).await?;
-        return scopes.check((&record, &shown.resource), READ).await.map(|()| shown);
+        let current = read_person(gateway, caller, key, version).await?;
+        return scopes.check((&record, &current.resource), READ).await.map(|()| current);
     }
     let Some(owner) = owner else {
         if key.resource_type == audit_log::AUDIT_EVENT
@@ -217,19 +219,19 @@ pub async fn read(
         let operation = format!("fhir-read {}", key.resource_type);
         check_purpose(gateway, caller, (entity.clone(), &operation)).await?;
         let error = ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
-        return Err(audit_failed_read(gateway, caller, (entity, &operation), error).await);
+        return Err(audit_failed_read(gateway, caller, entity, &operation, error).await);
     };
     check_read(gateway, caller, &owner.entity, &key, version).await?;
     if let Some(former) = &former {
         check_read(gateway, caller, former, &key, version).await?;
     }
     let owner = former.unwrap_or(owner.entity);
-    let shown = stored_version(gateway, &owner, &key, version).await?;
-    scopes.check((&owner, &shown.resource), READ).await?;
-    let resource = guard::disclose((gateway, caller), &owner, &key, shown.resource).await?;
+    let current = stored_version(gateway, &owner, &key, version).await?;
+    scopes.check((&owner, &current.resource), READ).await?;
+    let resource = guard::disclose(gateway, caller, &owner, &key, current.resource).await?;
     let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
     let resource = stored::for_purpose(resource.ok_or_else(missing)?, &caller.purpose);
-    Ok(FoundResource { resource, ..shown })
+    Ok(FoundResource { resource, ..current })
 }
 
 /// Checks read access to a resource with its owner, including whether the patient withholds it from
@@ -333,11 +335,12 @@ pub async fn stored_version(
         return Err(ApiError::new(ErrorCode::FhirGone, "the resource was deleted"));
     };
     let (number, updated_at) = (found.meta.version, found.meta.updated_at);
-    let shown = FoundResource { resource, version: number, updated_at };
+    let current = FoundResource { resource, version: number, updated_at };
     if version.is_none() && key.resource_type == "Patient" {
-        return patient_overlay::with_current_demographics(gateway, &*snapshot, owner, shown).await;
+        return patient_overlay::with_current_demographics(gateway, &*snapshot, owner, current)
+            .await;
     }
-    Ok(shown)
+    Ok(current)
 }
 
 /// Reads a patient who has no stored Patient resource, because they were registered through HL7 v2
@@ -365,14 +368,15 @@ async fn read_person(
     let known = identity::knowledge(gateway).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let updated_at = last_recorded_at(&*snapshot, &gateway.patient(&key.id)).await?;
-    Ok(person(&key.id, &state, (sequence, updated_at), &known.authorities))
+    Ok(person(&key.id, &state, sequence, updated_at, &known.authorities))
 }
 
 /// Renders a patient record as a Patient resource, with assigning authorities given as URIs.
 pub fn person(
     key: &str,
     state: &PatientState,
-    (sequence, updated_at): (u64, Timestamp),
+    sequence: u64,
+    updated_at: Timestamp,
     known: &Authorities,
 ) -> FoundResource {
     let version = ResourceVersion { number: sequence, updated_at };
@@ -408,10 +412,10 @@ pub async fn last_recorded_at(
 
 /// Returns whether the client already has this version, according to `If-None-Match` or, if that is
 /// absent, `If-Modified-Since` (RFC 9110 section 13.2.2).
-pub fn is_not_modified(shown: &FoundResource, tag: Option<&str>, since: Option<&str>) -> bool {
+pub fn is_not_modified(current: &FoundResource, tag: Option<&str>, since: Option<&str>) -> bool {
     if let Some(tags) = tag {
         return tags.split(',').any(|tag| {
-            tag.trim() == "*" || etag::parse(tag).is_some_and(|version| version == shown.version)
+            tag.trim() == "*" || etag::parse(tag).is_some_and(|version| version == current.version)
         });
     }
     // An HTTP header uses the RFC 2822 date format, and a bundle entry uses RFC 3339.
@@ -420,5 +424,5 @@ pub fn is_not_modified(shown: &FoundResource, tag: Option<&str>, since: Option<&
     });
     // `Last-Modified` has a resolution of one second.
     let second = |at: Timestamp| at.unix_micros().div_euclid(1_000_000);
-    since.is_some_and(|since| second(shown.updated_at) <= since.timestamp())
+    since.is_some_and(|since| second(current.updated_at) <= since.timestamp())
 }

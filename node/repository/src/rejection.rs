@@ -63,27 +63,28 @@ pub async fn keep(
     gateway: &Gateway,
     caller: &Caller,
     source: &SourceId,
-    entrance: &RequestTarget,
-    (raw, media_type): (&[u8], &str),
+    target: &RequestTarget,
+    raw: &[u8],
+    media_type: &str,
     mut error: ApiError,
 ) -> ApiError {
     if raw.is_empty() || !error.concerns_content() {
         return error;
     }
     let location = error.problems.first().map(|problem| problem.path.clone()).unwrap_or_default();
-    let refused = RejectedInput {
+    let rejected = RejectedInput {
         source: source.clone(),
         channel: CHANNEL,
         code: error.code,
         reason: error.message.clone(),
         location,
         raw: Phi::new(raw.to_vec()),
-        content_type: entrance.content_type(media_type),
+        content_type: target.content_type(media_type),
     };
-    match quarantine::keep(gateway, caller, refused).await {
+    match quarantine::keep(gateway, caller, rejected).await {
         Ok(id) => {
-            let came = Arrival { kind: kind(&entrance.path), kept: Some(id), sent_at: None };
-            traffic::record_client_arrival(gateway, caller, source.as_str(), &came);
+            let arrival = Arrival { kind: kind(&target.path), kept: Some(id), sent_at: None };
+            traffic::record_client_arrival(gateway, caller, source.as_str(), &arrival);
             error.quarantine = Some(id);
             error
         }
@@ -97,13 +98,14 @@ pub(crate) async fn quarantine_entry(
     bundle: &[u8],
     error: ApiError,
 ) -> ApiError {
-    let entrance = RequestTarget::new("POST", "/fhir").at(&exchange.base_url);
+    let target = RequestTarget::new("POST", "/fhir").at(&exchange.base_url);
     keep(
         &exchange.gateway,
         &exchange.caller,
         &exchange.source,
-        &entrance,
-        (bundle, "application/fhir+json"),
+        &target,
+        bundle,
+        "application/fhir+json",
         error,
     )
     .await
@@ -130,13 +132,13 @@ mod tests {
 
     #[test]
     fn request_round_trips_through_the_media_type() {
-        let entrance = RequestTarget::new("PUT", "/fhir/Patient/p1?x=\"y\"");
-        let content_type = entrance.content_type("application/fhir+json; charset=utf-8");
+        let target = RequestTarget::new("PUT", "/fhir/Patient/p1?x=\"y\"");
+        let content_type = target.content_type("application/fhir+json; charset=utf-8");
         assert!(content_type.starts_with("application/fhir+json; request="));
-        assert_eq!(RequestTarget::of(&content_type), Some(entrance.clone()));
-        let entrance = entrance.at("http://h:1/fhir");
-        let content_type = entrance.content_type("application/fhir+json");
-        assert_eq!(RequestTarget::of(&content_type), Some(entrance));
+        assert_eq!(RequestTarget::of(&content_type), Some(target.clone()));
+        let target = target.at("http://h:1/fhir");
+        let content_type = target.content_type("application/fhir+json");
+        assert_eq!(RequestTarget::of(&content_type), Some(target));
         assert_eq!(RequestTarget::of("application/json"), None);
     }
 }

@@ -1,6 +1,8 @@
 //! FHIR resource access for other services of a node. Searches and writes are authorised and
 //! audited as for any client.
 
+use std::sync::Arc;
+
 use actors_runtime::{SubmitError, query};
 use actors_store::Snapshot;
 use bytes::Bytes;
@@ -31,9 +33,9 @@ pub async fn find(
     resources_max: usize,
 ) -> Result<(Vec<Value>, bool), ApiError> {
     let searcher = Searcher::new(gateway, caller, "");
-    let (mut found, mut asked) = (Vec::new(), pairs(query)?);
+    let (mut found, mut parameters) = (Vec::new(), pairs(query)?);
     loop {
-        let mut bundle = Box::pin(search(&searcher, resource_type, &asked)).await?;
+        let mut bundle = Box::pin(search(&searcher, resource_type, &parameters)).await?;
         if let Some(Value::Array(entries)) = bundle.get_mut("entry").map(Value::take) {
             found.extend(entries.into_iter().filter_map(|mut entry| {
                 let resource = entry.get_mut("resource").map(Value::take)?;
@@ -49,7 +51,7 @@ pub async fn find(
         if found.len() >= resources_max {
             return Ok((found, true));
         }
-        asked = pairs(&next)?;
+        parameters = pairs(&next)?;
     }
 }
 
@@ -66,11 +68,11 @@ pub fn store(
     (source, raw): (&SourceId, Bytes),
     transaction: &Value,
 ) -> BoxFuture<'static, Result<(), ApiError>> {
-    let sent = (source.clone(), MessageDigest::of(&raw), gateway.runtime.now());
-    let body = Bytes::from(transaction.to_string());
-    let exchange = Exchange::internal(gateway, caller, sent, (raw, body));
+    let (message, now) = (MessageDigest::of(&raw), gateway.runtime.now());
+    let exchange = Exchange::internal(gateway, caller, source.clone(), message, now, raw);
+    let transaction = Arc::new(transaction.clone());
     // Type-erased, because otherwise the futures that await this exceed the compiler's limits.
-    async move { bundle::process(&exchange).await.map(drop) }.boxed()
+    async move { bundle::process_converted(&exchange, transaction).await.map(drop) }.boxed()
 }
 
 /// Returns the entity that owns a resource, even a deleted one. Does not check or audit access.
@@ -126,7 +128,7 @@ pub async fn latest_content(
 /// Fails if the store cannot be read.
 pub async fn same_authority(gateway: &Gateway) -> Result<schema_dicom::SameAuthority, ApiError> {
     let known = identity::knowledge(gateway).await?;
-    Ok(std::sync::Arc::new(move |one: &str, other: &str| known.authorities.are_same(one, other)))
+    Ok(Arc::new(move |one: &str, other: &str| known.authorities.are_same(one, other)))
 }
 
 /// Returns the current version of a resource by type and id, regardless of its owner. Does not

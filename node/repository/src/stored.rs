@@ -34,14 +34,14 @@ pub fn to_client_json(
         StoredBody::Deleted => Ok(None),
         StoredBody::Observation(observation) => {
             let version = ResourceVersion { number: meta.version, updated_at: meta.updated_at };
-            let mut shown = render_observation(observation, owner.key(), version);
+            let mut rendered = render_observation(observation, owner.key(), version);
             if owner.kind() == EntityKind::Device
-                && let Some(map) = shown.as_object_mut()
+                && let Some(map) = rendered.as_object_mut()
             {
                 let device = json!({ "reference": format!("Device/{}", owner.key()) });
                 map.insert("subject".to_owned(), device);
             }
-            Ok(Some(shown))
+            Ok(Some(rendered))
         }
         StoredBody::Json(_) => {
             let damaged = || SubmitError::Damaged { place: "resource body".to_owned() };

@@ -39,14 +39,14 @@ pub async fn consult<T: Send + 'static>(
     let mut bytes = 0;
     for _ in 0..ROUNDS_MAX {
         let ask = Arc::clone(&question);
-        let asked = move || {
+        let query = move || {
             let (answer, missed) = known.ask(&*ask);
             (known, answer, missed)
         };
         let failed =
             |_| ApiError::new(ErrorCode::EntityFailed, "the terminology query failed unexpectedly");
         let (answer, missed);
-        (known, answer, missed) = gateway.offload.run(asked).await.map_err(failed)?;
+        (known, answer, missed) = gateway.offload.run(query).await.map_err(failed)?;
         if missed.is_empty() {
             return Ok(answer);
         }

@@ -163,7 +163,6 @@ async fn try_to_create(
     let mut claimed = None;
     if let Some(stated) = if_none_exist {
         let query = condition::query_of(resource_type, stated);
-        let condition = (resource_type, query);
         if let Some(id) =
             conditional::only_match(exchange, &*snapshot, resource_type, query).await?
         {
@@ -185,12 +184,12 @@ async fn try_to_create(
             let resource_type = resource_type.to_owned();
             return Ok(WriteAttempt::Done(WriteResult::Found(ResourceKey { resource_type, id })));
         }
-        claimed = Some(claim(gateway, &*snapshot, condition, resource.value()).await?);
+        claimed = Some(claim(gateway, &*snapshot, resource_type, query, resource.value()).await?);
     }
     let (mode, if_match) = (WriteMode::Create, None);
-    let wanted =
+    let request =
         WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim: claimed };
-    let planned = plan(exchange, &*snapshot, wanted).await?;
+    let planned = plan(exchange, &*snapshot, request).await?;
     drop((snapshot, parsed));
     try_to_store(exchange, planned, &operation).await
 }
@@ -213,9 +212,9 @@ pub async fn update(
         let (digest, mode) = (content_digest(&parsed), WriteMode::Update);
         let snapshot = exchange.gateway.runtime.snapshot().await?;
         let resource = &parsed;
-        let wanted =
+        let request =
             WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim: None };
-        let planned = plan(exchange, &*snapshot, wanted).await?;
+        let planned = plan(exchange, &*snapshot, request).await?;
         drop((snapshot, parsed));
         if let WriteAttempt::Done(written) = try_to_store(exchange, planned, &operation).await? {
             return Ok(written);
@@ -238,7 +237,7 @@ pub async fn delete(
     let operation = format!("fhir-delete {}", key.resource_type);
     for _ in 0..CONFLICT_ATTEMPTS_MAX {
         let snapshot = gateway.runtime.snapshot().await?;
-        let planned = plan_delete(exchange, &*snapshot, (0, key.clone()), if_match).await?;
+        let planned = plan_delete(exchange, &*snapshot, 0, key.clone(), if_match).await?;
         drop(snapshot);
         let Some(planned) = planned else {
             let directory = gateway.directory(&key.resource_type);

@@ -26,22 +26,22 @@ use crate::request::RequestHead;
 /// Fails if the purpose of use is not accepted, no policy allows the access or the store fails.
 pub async fn check_purpose(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     entity: EntityId,
     operation: &str,
 ) -> Result<(), ApiError> {
-    node_repository::read::check_purpose(&app.gateway, &asked.caller, (entity, operation)).await
+    node_repository::read::check_purpose(&app.gateway, &head.caller, (entity, operation)).await
 }
 
 /// Audits a denial that was not decided by an entity.
 pub async fn audit_denial(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     entity: EntityId,
     operation: &str,
     error: ApiError,
 ) -> ApiError {
-    audit_failed_read(&app.gateway, &asked.caller, (entity, operation), error).await
+    audit_failed_read(&app.gateway, &head.caller, entity, operation, error).await
 }
 
 /// Audits a read that no entity authorises. Call this before returning the result (AUD-1).
@@ -51,11 +51,11 @@ pub async fn audit_denial(
 /// Fails if the audit record cannot be written.
 pub async fn audit(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     entity: EntityId,
     operation: &str,
 ) -> Result<(), ApiError> {
-    audit_as(app, asked, entity, (AuditAction::Read, operation)).await
+    audit_as(app, head, entity, AuditAction::Read, operation).await
 }
 
 /// Like `audit`, but for an action other than a read.
@@ -65,12 +65,13 @@ pub async fn audit(
 /// Fails if the audit record cannot be written.
 pub async fn audit_as(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     entity: EntityId,
-    what: (AuditAction, &str),
+    action: AuditAction,
+    operation: &str,
 ) -> Result<(), ApiError> {
-    let draft = audit_entry_for(app, asked, entity, what);
-    Ok(app.gateway.audit_access_once(&asked.caller, draft).await?)
+    let draft = audit_entry_for(app, head, entity, action, operation);
+    Ok(app.gateway.audit_access_once(&head.caller, draft).await?)
 }
 
 /// Audits an action so that the record can also be found under the other entities that it affects.
@@ -80,19 +81,22 @@ pub async fn audit_as(
 /// Fails if the audit record cannot be written.
 pub async fn audit_touching(
     app: &App,
-    asked: &RequestHead,
-    (entity, touched): (EntityId, &[EntityId]),
-    what: (AuditAction, &str),
+    head: &RequestHead,
+    entity: EntityId,
+    touched: &[EntityId],
+    action: AuditAction,
+    operation: &str,
 ) -> Result<(), ApiError> {
-    let draft = audit_entry_for(app, asked, entity, what);
+    let draft = audit_entry_for(app, head, entity, action, operation);
     Ok(app.gateway.runtime.record_touching(draft, touched).await?)
 }
 
 fn audit_entry_for(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     entity: EntityId,
-    (action, operation): (AuditAction, &str),
+    action: AuditAction,
+    operation: &str,
 ) -> AuditDraft {
     let gateway = &app.gateway;
     let origin = Origin {
@@ -102,7 +106,7 @@ fn audit_entry_for(
         message: None,
     };
     let what = (action, operation, AuditOutcome::Done);
-    gateway.draft(&asked.caller, &origin, entity, what)
+    gateway.draft(&head.caller, &origin, entity, what)
 }
 
 /// Checks the purpose of use and audits the access.
@@ -112,12 +116,12 @@ fn audit_entry_for(
 /// Fails if access is denied or the audit record cannot be written.
 pub async fn admit(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     entity: EntityId,
     operation: &str,
 ) -> Result<(), ApiError> {
-    check_purpose(app, asked, entity.clone(), operation).await?;
-    audit(app, asked, entity, operation).await
+    check_purpose(app, head, entity.clone(), operation).await?;
+    audit(app, head, entity, operation).await
 }
 
 /// Starts a `Disclosure` for a list of records, after checking the purpose of use. `desk` is the
@@ -128,12 +132,12 @@ pub async fn admit(
 /// Fails if the purpose of use is not accepted, no policy allows the access or the store fails.
 pub async fn begin_list(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     desk: EntityId,
     operation: &str,
 ) -> Result<Disclosure, ApiError> {
-    check_purpose(app, asked, desk.clone(), operation).await?;
-    Ok(Disclosure::new(&app.gateway, &asked.caller, (desk, operation)))
+    check_purpose(app, head, desk.clone(), operation).await?;
+    Ok(Disclosure::new(&app.gateway, &head.caller, (desk, operation)))
 }
 
 /// The body of a write request, with the origin of the resulting command.
@@ -157,10 +161,10 @@ pub struct WriteBody {
 /// Fails if the body cannot be received, exceeds a limit or is not JSON.
 pub async fn read_write_body(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> Result<WriteBody, ApiError> {
-    let received = receive_small(app, &asked.headers, body).await?;
+    let received = receive_small(app, &head.headers, body).await?;
     let raw = received.bytes.clone();
     let body = if raw.is_empty() {
         Value::Object(serde_json::Map::new())
@@ -168,17 +172,17 @@ pub async fn read_write_body(
         schema_budget::json::parse_unchecked(&raw)
             .map_err(|_| ApiError::bad_request("the body is not JSON"))?
     };
-    let path = asked.uri.path();
-    let mut content = format!("{} {path}\n", asked.method).into_bytes();
+    let path = head.uri.path();
+    let mut content = format!("{} {path}\n", head.method).into_bytes();
     content.extend_from_slice(&raw);
-    let command = asked.key.clone().unwrap_or_else(|| app.gateway.fresh_id());
+    let command = head.key.clone().unwrap_or_else(|| app.gateway.fresh_id());
     let origin = Origin {
-        source: SourceId::new(format!("api:{}", asked.caller.principal)),
+        source: SourceId::new(format!("api:{}", head.caller.principal)),
         command_id: CommandId::new(command),
         content: MessageDigest::of(&content),
         message: None,
     };
-    Ok(WriteBody { body, raw, origin, once: asked.key.is_some(), urgency: Urgency::Routine })
+    Ok(WriteBody { body, raw, origin, once: head.key.is_some(), urgency: Urgency::Routine })
 }
 
 impl WriteBody {
@@ -219,12 +223,12 @@ pub struct Submitted<R> {
 /// Fails if the entity rejects the command or the runtime cannot commit it.
 pub async fn command<E: HostedEntity>(
     gateway: &Gateway,
-    asked: &RequestHead,
+    head: &RequestHead,
     posted: &WriteBody,
     entity: EntityId,
     command: E::Command,
 ) -> Result<Submitted<E::Reply>, ApiError> {
-    let envelope = gateway.envelope(&asked.caller, &posted.origin, entity, command);
+    let envelope = gateway.envelope(&head.caller, &posted.origin, entity, command);
     let archive = posted.origin.message.is_some().then(|| posted.raw.clone());
     let WriteBody { once, urgency, .. } = *posted;
     let attachments = Attachments { once, archive, urgency, ..Attachments::default() };
@@ -249,10 +253,10 @@ pub fn unexpected<T>() -> Result<T, ApiError> {
 /// Fails if the secret cannot be read from the store.
 pub async fn encode_page_token(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     place: &[u8],
 ) -> Result<String, ApiError> {
-    listing(app, asked).encode_token(place).await
+    listing(app, head).encode_token(place).await
 }
 
 /// Returns the position after which a listing resumes, as passed to [`encode_page_token`], or
@@ -260,19 +264,16 @@ pub async fn encode_page_token(
 ///
 /// # Errors
 /// Returns 400 if `after` is not a token that was issued to this caller for this query.
-pub async fn decode_page_token(
-    app: &App,
-    asked: &RequestHead,
-) -> Result<Option<Vec<u8>>, ApiError> {
-    match asked.parameter("after") {
+pub async fn decode_page_token(app: &App, head: &RequestHead) -> Result<Option<Vec<u8>>, ApiError> {
+    match head.parameter("after") {
         None => Ok(None),
-        Some(token) => listing(app, asked).decode_token(token).await.map(Some),
+        Some(token) => listing(app, head).decode_token(token).await.map(Some),
     }
 }
 
 /// Returns the query and caller to which page tokens are bound.
-pub fn listing<'a>(app: &'a App, asked: &'a RequestHead) -> Listing<'a> {
-    let RequestHead { uri, caller, pairs, .. } = asked;
+pub fn listing<'a>(app: &'a App, head: &'a RequestHead) -> Listing<'a> {
+    let RequestHead { uri, caller, pairs, .. } = head;
     Listing { gateway: &app.gateway, caller, what: uri.path(), pairs }
 }
 
@@ -283,12 +284,12 @@ pub fn listing<'a>(app: &'a App, asked: &'a RequestHead) -> Listing<'a> {
 /// Fails if the token cannot be encrypted because its secret is unavailable.
 pub async fn next_page(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     next: Option<Bytes>,
 ) -> Result<Option<String>, ApiError> {
     match next {
         None => Ok(None),
-        Some(key) => encode_page_token(app, asked, &key).await.map(Some),
+        Some(key) => encode_page_token(app, head, &key).await.map(Some),
     }
 }
 
@@ -301,12 +302,12 @@ pub async fn next_page(
 /// Fails if `limit` or the page token is invalid, or the next token cannot be encrypted.
 pub async fn page_of<T>(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     mut items: Vec<T>,
     name: impl Fn(&T) -> String,
 ) -> Result<(Vec<T>, Option<String>), ApiError> {
-    let limit = asked.limit(usize::MAX, usize::MAX)?;
-    if let Some(place) = decode_page_token(app, asked).await? {
+    let limit = head.limit(usize::MAX, usize::MAX)?;
+    if let Some(place) = decode_page_token(app, head).await? {
         let is_shown = |item: &T| name(item).as_bytes() <= place.as_slice();
         let known = items.iter().position(|item| name(item).as_bytes() == place);
         let begin = known.map(|known| known + 1);
@@ -316,7 +317,7 @@ pub async fn page_of<T>(
     let has_more = items.len() > limit;
     items.truncate(limit);
     let next = match items.last().filter(|_| has_more) {
-        Some(last) => Some(encode_page_token(app, asked, name(last).as_bytes()).await?),
+        Some(last) => Some(encode_page_token(app, head, name(last).as_bytes()).await?),
         None => None,
     };
     Ok((items, next))
@@ -332,7 +333,7 @@ pub const SESSIONS: &str = "sessions";
 /// Returns the error in `result`, or the store's error if the audit record cannot be written.
 pub async fn record_session<T>(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     operation: &str,
     result: Result<T, ApiError>,
@@ -342,7 +343,7 @@ pub async fn record_session<T>(
         Err(error) => AuditOutcome::Denied(error.code),
     };
     let name: String = name.chars().take(64).collect();
-    let caller = Caller::unproven(name, "HSYSADMIN").from(asked.caller.client);
+    let caller = Caller::unproven(name, "HSYSADMIN").from(head.caller.client);
     let gateway = &app.gateway;
     let what = (AuditAction::Execute, operation, outcome);
     let origin = read_origin(gateway);

@@ -22,16 +22,16 @@ use crate::response::ApiResult;
 /// fails.
 pub async fn join_posted(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     posted: &WriteBody,
     id: &str,
     joins: bool,
 ) -> ApiResult<(Merged, bool)> {
     let operation = if joins { "merge" } else { "unmerge" };
-    let survivor = patient_lookup::patient(app, asked, id, operation).await?;
-    let retired = patient_lookup::patient(app, asked, posted.text("retired")?, operation).await?;
-    if let Err(refused) = app.gateway.check_retires(&asked.caller, &retired).await {
-        return Err(audit_denial(app, asked, retired, operation, refused.into()).await);
+    let survivor = patient_lookup::patient(app, head, id, operation).await?;
+    let retired = patient_lookup::patient(app, head, posted.text("retired")?, operation).await?;
+    if let Err(refused) = app.gateway.check_retires(&head.caller, &retired).await {
+        return Err(audit_denial(app, head, retired, operation, refused.into()).await);
     }
     let at = app.gateway.runtime.now();
     let provenance = Provenance {
@@ -46,6 +46,6 @@ pub async fn join_posted(
     };
     let (patient, retired) = (survivor.key().to_owned(), retired.key().to_owned());
     let answer = Merged { patient, retired, merged: joins };
-    let answered = command::<Patient>(&app.gateway, asked, posted, survivor, wanted).await?;
-    Ok((answer, answered.is_repeat))
+    let result = command::<Patient>(&app.gateway, head, posted, survivor, wanted).await?;
+    Ok((answer, result.is_repeat))
 }

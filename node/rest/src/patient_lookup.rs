@@ -21,11 +21,11 @@ use crate::request::RequestHead;
 /// without a purpose of use. All are audited.
 pub async fn patient(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
-    resolve_with_purpose_check(app, asked, name, operation, None).await
+    resolve_with_purpose_check(app, head, name, operation, None).await
 }
 
 /// Like `patient`, but checks access to a functional area such as the audit log (`desk`) instead of
@@ -36,12 +36,12 @@ pub async fn patient(
 /// Fails if access is denied, the name does not identify exactly one patient or the store fails.
 pub async fn patient_at(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     desk: &str,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
-    resolve_with_purpose_check(app, asked, name, operation, Some(desk)).await
+    resolve_with_purpose_check(app, head, name, operation, Some(desk)).await
 }
 
 /// Like `patient`, but for a write that was authorised at another entity and needs no read
@@ -52,14 +52,14 @@ pub async fn patient_at(
 /// Fails if the name does not identify exactly one patient or the store fails.
 pub async fn patient_of_write(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
     let snapshot = app.gateway.runtime.snapshot().await?;
     let named = resolve_patient_name(&app.gateway, &*snapshot, name).await?;
     drop(snapshot);
-    only_match(app, asked, named, operation).await
+    only_match(app, head, named, operation).await
 }
 
 /// Like [`patient`], but for a patient that a command refers to without being sent to it. A patient
@@ -70,22 +70,22 @@ pub async fn patient_of_write(
 /// Fails if access is denied, the name does not identify exactly one patient or the store fails.
 pub async fn visible_patient(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
-    let patient = patient(app, asked, name, operation).await?;
-    let disclosure = Disclosure::new(&app.gateway, &asked.caller, (patient.clone(), operation));
+    let patient = patient(app, head, name, operation).await?;
+    let disclosure = Disclosure::new(&app.gateway, &head.caller, (patient.clone(), operation));
     let snapshot = app.gateway.runtime.snapshot().await?;
     if Box::pin(disclosure.check(&*snapshot, &patient)).await?.is_some() {
         return Ok(patient);
     }
-    only_match(app, asked, NameMatch::Nobody(patient), operation).await
+    only_match(app, head, NameMatch::Nobody(patient), operation).await
 }
 
 async fn resolve_with_purpose_check(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     operation: &str,
     desk: Option<&str>,
@@ -96,13 +96,13 @@ async fn resolve_with_purpose_check(
     let (NameMatch::Somebody(whom) | NameMatch::Nobody(whom) | NameMatch::Several(whom)) =
         named.clone();
     let subject = desk.map_or(whom, |desk| app.gateway.facility(desk));
-    check_purpose(app, asked, subject, operation).await?;
-    only_match(app, asked, named, operation).await
+    check_purpose(app, head, subject, operation).await?;
+    only_match(app, head, named, operation).await
 }
 
 async fn only_match(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     named: NameMatch,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
@@ -118,5 +118,5 @@ async fn only_match(
             (whom, ApiError::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER))
         }
     };
-    Err(audit_denial(app, asked, whom, operation, error).await)
+    Err(audit_denial(app, head, whom, operation, error).await)
 }

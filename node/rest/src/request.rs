@@ -170,6 +170,6 @@ fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>
 /// # Errors
 ///
 /// Returns a bad request error if the parameter is not a timestamp or a date.
-pub fn time_parameter(asked: &RequestHead, name: &str) -> Result<Option<Timestamp>, ApiError> {
-    asked.parameter(name).map(|text| parse_time(name, text)).transpose()
+pub fn time_parameter(head: &RequestHead, name: &str) -> Result<Option<Timestamp>, ApiError> {
+    head.parameter(name).map(|text| parse_time(name, text)).transpose()
 }

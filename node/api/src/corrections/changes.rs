@@ -196,8 +196,8 @@ impl Builder<'_> {
                 // Clients may have seen the journal sequence number as the version of a Patient, so
                 // the new version must follow that number.
                 let sequence = record.sequence;
-                let shown = DerivedVersion { version: sequence, sequence };
-                write.follows = (key.resource_type == "Patient").then_some(shown);
+                let derived_version = DerivedVersion { version: sequence, sequence };
+                write.follows = (key.resource_type == "Patient").then_some(derived_version);
                 command.writes.push(write);
             }
         }
@@ -208,7 +208,13 @@ impl Builder<'_> {
 
     /// Recreates the context of the original request, so that values retain their provenance.
     fn exchange(&self, source: schema_types::ids::SourceId, message: MessageDigest) -> Exchange {
-        let origin = (source, message, self.gateway.runtime.now());
-        Exchange::internal(self.gateway, self.caller, origin, Default::default())
+        Exchange::internal(
+            self.gateway,
+            self.caller,
+            source,
+            message,
+            self.gateway.runtime.now(),
+            Default::default(),
+        )
     }
 }

@@ -149,12 +149,12 @@ impl Corrector<'_> {
     /// Checks that the caller may both correct the record and read it; the patient's consents can
     /// deny reading. The patient entity checks the permission again during the commit.
     fn check_access(&self, record: &Record) -> Result<(), ApiError> {
-        let (runtime, asking) = (&self.gateway.runtime, self.caller.access_request());
+        let (runtime, requester) = (&self.gateway.runtime, self.caller.access_request());
         let (subject, operation) = ((&record.entity, &record.state), self.operation());
         if !self.gateway.is_allowed(self.caller, AuditAction::Execute, (subject.0, &operation)) {
             return Err(ApiError::new(ErrorCode::AccessDenied, "no policy allows corrections"));
         }
-        if !runtime.may_read::<Patient>(asking, subject, "show") {
+        if !runtime.may_read::<Patient>(requester, subject, "show") {
             let (code, reason) = Patient::UNKNOWN;
             return Err(ApiError::new(code, reason));
         }
@@ -217,8 +217,13 @@ impl Corrector<'_> {
             .await?;
         }
         if let Some(source) = prepared.first_mut().filter(|_| kind != CorrectionKind::Revert) {
-            let made = (&source.record.entity, gateway.runtime.now());
-            let (rows, precondition) = index::rows(gateway, &request.id, request.content, made);
+            let (rows, precondition) = index::rows(
+                gateway,
+                &request.id,
+                request.content,
+                &source.record.entity,
+                gateway.runtime.now(),
+            );
             source.attachments.rows.extend(rows);
             source.attachments.preconditions.push(precondition);
         }

@@ -36,7 +36,8 @@ pub(super) fn rows(
     gateway: &Gateway,
     id: &str,
     content: MessageDigest,
-    (patient, at): (&EntityId, Timestamp),
+    patient: &EntityId,
+    at: Timestamp,
 ) -> ([Mutation; 2], Precondition) {
     let key = owned_by(by_id(gateway, id), patient);
     let timed = owned_by(by_time(gateway).signed(at.unix_micros()).text(id), patient);

@@ -177,12 +177,12 @@ impl<'a> Person<'a> {
                 })
             })
         };
-        let judged = |segment: &str| match segment.get(..4)? {
+        let classify = |segment: &str| match segment.get(..4)? {
             "PID|" => Some(is_hers(segment, 4)),
             "MRG|" => Some(is_hers(segment, 1)),
             _ => None,
         };
-        text.split(['\r', '\n']).filter_map(judged).collect()
+        text.split(['\r', '\n']).filter_map(classify).collect()
     }
 
     /// Returns whether a `Patient/id` reference contains the patient's record key or one of the

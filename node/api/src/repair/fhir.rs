@@ -26,7 +26,7 @@ const OLD_CODES: [(&str, &str, &str); 9] = [
 /// Returns a repair that fixes all errors in a body, or `None`.
 pub(super) fn suggest(
     raw: &[u8],
-    entrance: &RequestTarget,
+    target: &RequestTarget,
     zone: Option<SourceZone>,
 ) -> Option<Repair> {
     schema_budget::json::check(raw).ok()?;
@@ -41,13 +41,13 @@ pub(super) fn suggest(
         }
     }
     let mut value: Value = serde_json::from_slice(&bytes).ok()?;
-    if !entrance.path.starts_with("/fhir") {
+    if !target.path.starts_with("/fhir") {
         return combine_fixes(fixes);
     }
     loop {
-        let problems = problems(&value, entrance);
+        let problems = problems(&value, target);
         let Some(first) = problems.first() else { return combine_fixes(fixes) };
-        let fix = fix(&value, first, (entrance, zone))?;
+        let fix = fix(&value, first, (target, zone))?;
         set(&mut value, &fix.2).ok()?;
         // If the same edit is needed twice, the repair would never terminate.
         if fixes.len() >= EDITS_MAX || fixes.iter().any(|(_, _, edit)| *edit == fix.2) {
@@ -58,13 +58,13 @@ pub(super) fn suggest(
 }
 
 /// Returns the validation errors of a body, including a missing id that the URL specifies.
-fn problems(value: &Value, entrance: &RequestTarget) -> Vec<FhirError> {
+fn problems(value: &Value, target: &RequestTarget) -> Vec<FhirError> {
     let resource = match Resource::from_value(value.clone()) {
         Ok(resource) => resource,
         Err(problem) => return vec![problem],
     };
     let mut problems = resource.validate();
-    let id = entrance.path.split('?').next().and_then(|path| path.split('/').nth(3));
+    let id = target.path.split('?').next().and_then(|path| path.split('/').nth(3));
     if id.is_some() && resource.id().is_none() {
         let place = format!("{}.id", resource.resource_type());
         let code = schema_types::error_code::ErrorCode::FhirStructure;
@@ -73,7 +73,7 @@ fn problems(value: &Value, entrance: &RequestTarget) -> Vec<FhirError> {
     problems
 }
 
-const NO_ID: &str = "the id in the resource is missing or not that of the URL";
+const NO_ID: &str = "the id in the resource is missing or does not match the id in the URL";
 
 /// Fixes a decimal comma or a trailing comma if the JSON has no other interpretation.
 fn fix_text(text: &str) -> Option<Fix> {
@@ -95,13 +95,17 @@ fn fix_text(text: &str) -> Option<Fix> {
     if whole > 0 && fraction > 0 && matches!(follows, Some(',' | '}')) {
         // In an object, a comma must be followed by a member name. Digits after a comma can
         // therefore only be the fraction of the preceding number.
-        let words = "JSON numbers use a decimal point";
+        let description = "JSON numbers use a decimal point";
         let was = &text[comma - whole..comma + 1 + fraction];
-        return Some(("decimal-point", words, edit(comma - whole, was, &was.replace(',', "."))));
+        return Some((
+            "decimal-point",
+            description,
+            edit(comma - whole, was, &was.replace(',', ".")),
+        ));
     }
     let next = after.trim_start().chars().next();
-    let words = "JSON does not allow a comma after the last member";
-    matches!(next, Some('}' | ']')).then(|| ("trailing-comma", words, edit(comma, ",", "")))
+    let description = "JSON does not allow a comma after the last member";
+    matches!(next, Some('}' | ']')).then(|| ("trailing-comma", description, edit(comma, ",", "")))
 }
 
 /// Returns the unambiguous fix for one validation error, if there is one.
@@ -110,16 +114,17 @@ fn fix(
     problem: &FhirError,
     with: (&RequestTarget, Option<SourceZone>),
 ) -> Option<Fix> {
-    let (entrance, zone) = with;
+    let (target, zone) = with;
     let found = find(value, &problem.path);
     let text = found.and_then(Value::as_str);
     let name = problem.path.rsplit('.').next().unwrap_or_default();
     let name = name.split('[').next().unwrap_or_default();
-    let (rule, words, becomes) = match problem.reason.as_str() {
+    let (rule, description, becomes) = match problem.reason.as_str() {
         "not a JSON number" => {
             let number = number(text?)?;
-            let words = "numbers are written without quotation marks and with a decimal point";
-            ("decimal-point", words, serde_json::from_str(&number).ok()?)
+            let description =
+                "numbers are written without quotation marks and with a decimal point";
+            ("decimal-point", description, serde_json::from_str(&number).ok()?)
         }
         "not a 32-bit integer" | "not a non-negative integer" | "not a positive integer" => {
             let number: i64 = text?.trim().parse().ok()?;
@@ -148,15 +153,15 @@ fn fix(
             ("date-order", "FHIR writes a date as 2026-12-22", Value::from(date(text?)?))
         }
         "not a dateTime" | "not an instant" => {
-            let words = "FHIR writes a time as 2026-12-22T13:05:00+01:00";
-            ("date-order", words, Value::from(fhir_time(text?, zone)?))
+            let description = "FHIR writes a time as 2026-12-22T13:05:00+01:00";
+            ("date-order", description, Value::from(fhir_time(text?, zone)?))
         }
         "required element is missing" if found.is_none() => {
-            let (rule, words, becomes) = missing(value, &problem.path)?;
-            (rule, words, Value::from(becomes))
+            let (rule, description, becomes) = missing(value, &problem.path)?;
+            (rule, description, Value::from(becomes))
         }
         NO_ID if found.is_none() => {
-            let id = entrance.path.split('?').next()?.split('/').nth(3)?;
+            let id = target.path.split('?').next()?.split('/').nth(3)?;
             ("missing-id", "the URL contains the id of the resource", Value::from(id))
         }
         reason if reason.starts_with("code is not in ") || reason.starts_with("not a code") => {
@@ -172,10 +177,10 @@ fn fix(
     };
     let edit = Edit { place: problem.path.clone(), was, becomes };
     // Suggest the edit only if it removes the error.
-    let mut mended = value.clone();
-    set(&mut mended, &edit).ok()?;
-    let is_left = problems(&mended, entrance).iter().any(|left| left == problem);
-    (!is_left).then_some((rule, words, edit))
+    let mut repaired = value.clone();
+    set(&mut repaired, &edit).ok()?;
+    let is_left = problems(&repaired, target).iter().any(|left| left == problem);
+    (!is_left).then_some((rule, description, edit))
 }
 
 fn code(name: &str, text: &str) -> Option<String> {
@@ -191,8 +196,8 @@ fn missing(value: &Value, path: &str) -> Option<(&'static str, &'static str, &'s
     let owner = find(value, path.strip_suffix(".status")?)?.as_object()?;
     let is_observation = owner.get("resourceType").and_then(Value::as_str) == Some("Observation");
     let has_value = owner.keys().any(|name| name.starts_with("value") || name == "component");
-    let words = "a result that is not marked preliminary is final";
-    (is_observation && has_value).then_some(("missing-status", words, "final"))
+    let description = "a result that is not marked preliminary is final";
+    (is_observation && has_value).then_some(("missing-status", description, "final"))
 }
 
 /// One step of a path into a JSON value.
@@ -295,8 +300,8 @@ mod tests {
     use super::*;
 
     fn repaired(body: &str, path: &str) -> Option<(&'static str, Value)> {
-        let entrance = RequestTarget::new("POST", path);
-        let repair = suggest(body.as_bytes(), &entrance, SourceZone::named("Europe/Berlin"))?;
+        let target = RequestTarget::new("POST", path);
+        let repair = suggest(body.as_bytes(), &target, SourceZone::named("Europe/Berlin"))?;
         let mut bytes = body.as_bytes().to_vec();
         for edit in &repair.edits {
             bytes = apply(&bytes, edit).unwrap();

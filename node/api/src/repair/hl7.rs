@@ -33,26 +33,26 @@ fn fix(raw: &[u8], fault: &Hl7Error) -> Option<Fix> {
     let is_value = place.segment.is_some_and(|name| name.as_str() == "OBX") && place.field == 5;
     if !is_value {
         let becomes = hl7_time(&was)?;
-        let words = "HL7 times start with the year and have no separators";
-        return Some(("date-order", words, edit(place, was, becomes)));
+        let description = "HL7 times start with the year and have no separators";
+        return Some(("date-order", description, edit(place, was, becomes)));
     }
     if let Some(becomes) = number(&was) {
-        let words = "HL7 numbers use a decimal point and no thousands separators";
-        return Some(("decimal-point", words, edit(place, was, becomes)));
+        let description = "HL7 numbers use a decimal point and no thousands separators";
+        return Some(("decimal-point", description, edit(place, was, becomes)));
     }
     let text_of = |field| FieldSpan::of(raw, place.with_field(field))?.text(raw);
     let unit = text_of(6).unwrap_or_default();
     let unit = unit.split('^').next().unwrap_or_default().trim();
     if let Some(becomes) = was.trim().strip_suffix(unit).filter(|_| !unit.is_empty()) {
         let becomes = number(becomes)?;
-        let words = "the unit belongs in its own field, which already contains it";
-        return Some(("unit-in-value", words, edit(place, was, becomes)));
+        let description = "the unit belongs in its own field, which already contains it";
+        return Some(("unit-in-value", description, edit(place, was, becomes)));
     }
     let is_word =
         !was.bytes().any(|one| one.is_ascii_digit()) && was.chars().any(char::is_alphabetic);
     let kind = text_of(2).filter(|kind| is_word && *kind == "NM")?;
-    let words = "a text result has the type ST, not NM";
-    Some(("text-result", words, edit(place.with_field(2), kind.to_owned(), "ST".to_owned())))
+    let description = "a text result has the type ST, not NM";
+    Some(("text-result", description, edit(place.with_field(2), kind.to_owned(), "ST".to_owned())))
 }
 
 /// The byte range of a field in a message.

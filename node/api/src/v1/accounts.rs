@@ -39,10 +39,10 @@ pub(super) fn security(app: &App) -> Result<&Arc<Security>, ApiError> {
 /// Deserialises the JSON body of a request.
 pub(super) async fn read<T: DeserializeOwned>(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> Result<T, ApiError> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     // Omit serde's error message: it may quote the value, which may be a password.
     let wrong =
         |_| ApiError::bad_request("the body does not match the schema in the API reference");
@@ -58,13 +58,13 @@ pub(super) fn otpauth(account: &Account) -> Option<String> {
 
 async fn audit_account_change(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     action: AuditAction,
     what: &str,
     name: &str,
 ) -> Result<(), ApiError> {
     let operation = format!("{what} {name:.USER_BYTES_MAX$}");
-    audit_as(app, asked, app.gateway.facility(ACCOUNTS_AUDIT_KEY), (action, &operation)).await
+    audit_as(app, head, app.gateway.facility(ACCOUNTS_AUDIT_KEY), action, &operation).await
 }
 
 fn find_principal(security: &Security, name: &str) -> Option<KnownPrincipal> {
@@ -85,15 +85,15 @@ fn roles_of(security: &Security) -> BTreeSet<String> {
 }
 
 /// `GET /api/v1/accounts`.
-pub(crate) async fn get_list(State(app): AppState, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): AppState, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<api::AccountList> {
-    asked.only(&["after", "limit"])?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<api::AccountList> {
+    head.only(&["after", "limit"])?;
     let all = app.gateway.security.as_ref().map(|security| security.list_principals());
     let asks = all.is_some();
-    let shown = |known: KnownPrincipal| api::Account {
+    let to_api = |known: KnownPrincipal| api::Account {
         name: known.name,
         proof: match known.proof {
             CredentialKind::Password => "password",
@@ -108,9 +108,9 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<api::AccountList> {
         locked: known.is_locked,
         in_file: known.is_in_file,
     };
-    let mut accounts: Vec<_> = all.unwrap_or_default().into_iter().map(shown).collect();
+    let mut accounts: Vec<_> = all.unwrap_or_default().into_iter().map(to_api).collect();
     accounts.sort_by(|one, other| one.name.cmp(&other.name));
-    let (accounts, next) = page_of(app, asked, accounts, |one| one.name.clone()).await?;
+    let (accounts, next) = page_of(app, head, accounts, |one| one.name.clone()).await?;
     let roles = app.gateway.security.as_deref().map(roles_of).unwrap_or_default();
     Ok(api::AccountList { asks, roles: roles.into_iter().collect(), accounts, next })
 }
@@ -119,19 +119,19 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<api::AccountList> {
 pub(crate) async fn post_account(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(add(&app, &asked, name, body)).await)
+    finish(Box::pin(add(&app, &head, name, body)).await)
 }
 
 async fn add(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: String,
     body: Body,
 ) -> ApiResult<api::AccountChanged> {
-    let request: api::AccountRequest = read(app, asked, body).await?;
+    let request: api::AccountRequest = read(app, head, body).await?;
     let security = security(app)?;
     // `#` separates the issuer from the subject in the name of an identity provider user.
     let is_name = |c: char| !c.is_control() && !c.is_whitespace() && c != '#';
@@ -160,13 +160,13 @@ async fn add(
         Some(password) => {
             let (maker, owner, rights) = (Arc::clone(security), name.clone(), rights.clone());
             // Password hashing is deliberately slow, so it is offloaded.
-            let made = move || maker.new_account(&owner, &password, rights);
-            let made = app.gateway.offload.run(made).await;
-            let made = made.map_err(|_| ApiError::overloaded("logins", 1_000))?;
-            Some(Account { record, practitioner, ..made.map_err(ApiError::bad_request)? })
+            let created = move || maker.new_account(&owner, &password, rights);
+            let created = app.gateway.offload.run(created).await;
+            let created = created.map_err(|_| ApiError::overloaded("logins", 1_000))?;
+            Some(Account { record, practitioner, ..created.map_err(ApiError::bad_request)? })
         }
     };
-    audit_account_change(app, asked, AuditAction::Create, "account-add", &name).await?;
+    audit_account_change(app, head, AuditAction::Create, "account-add", &name).await?;
     let kept = |entry: &mut node_auth::stored_entries::StoredEntry| {
         (entry.account, entry.of_file) = (account.clone(), false);
         entry.certificate = account.is_none().then(|| rights.clone());
@@ -179,26 +179,26 @@ async fn add(
 pub(crate) async fn post_lock(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(lock(&app, &asked, name, body)).await)
+    finish(Box::pin(lock(&app, &head, name, body)).await)
 }
 
 async fn lock(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: String,
     body: Body,
 ) -> ApiResult<api::AccountChanged> {
-    let api::LockRequest { locked } = read(app, asked, body).await?;
+    let api::LockRequest { locked } = read(app, head, body).await?;
     let security = security(app)?;
     let known = require_principal(security, &name)?;
-    if locked && name == asked.caller.principal.as_str() {
+    if locked && name == head.caller.principal.as_str() {
         return Err(ApiError::bad_request("you cannot lock your own account"));
     }
     let what = if locked { "account-lock" } else { "account-unlock" };
-    audit_account_change(app, asked, AuditAction::Update, what, &name).await?;
+    audit_account_change(app, head, AuditAction::Update, what, &name).await?;
     account_sync::change(&app.gateway, &name, |entry| entry.locked = locked).await?;
     if locked {
         // Revoke existing sessions, so that they remain invalid after the account is unlocked.
@@ -222,18 +222,18 @@ fn revoke_sessions(security: &Security, known: &KnownPrincipal) -> Result<(), Ap
 pub(crate) async fn post_end(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(end(&app, &asked, name)).await)
+    finish(Box::pin(end(&app, &head, name)).await)
 }
 
-async fn end(app: &App, asked: &RequestHead, name: String) -> ApiResult<api::AccountChanged> {
+async fn end(app: &App, head: &RequestHead, name: String) -> ApiResult<api::AccountChanged> {
     let security = security(app)?;
     let known = require_principal(security, &name)?;
     if known.proof == CredentialKind::Certificate {
         return Err(ApiError::bad_request("a certificate has no session: lock the account"));
     }
-    audit_account_change(app, asked, AuditAction::Execute, "account-end-sessions", &name).await?;
+    audit_account_change(app, head, AuditAction::Execute, "account-end-sessions", &name).await?;
     revoke_sessions(security, &known)?;
     Ok(api::AccountChanged { name, otpauth: None })
 }
@@ -242,21 +242,21 @@ async fn end(app: &App, asked: &RequestHead, name: String) -> ApiResult<api::Acc
 pub(crate) async fn post_factor(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(renew_factor(&app, &asked, name)).await)
+    finish(Box::pin(renew_factor(&app, &head, name)).await)
 }
 
 async fn renew_factor(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: String,
 ) -> ApiResult<api::AccountChanged> {
     let security = security(app)?;
     let known = require_principal(security, &name)?;
     let missing = || ApiError::bad_request("this account has no second factor").with_status(404);
     let account = security.account(&name).ok_or_else(missing)?;
-    audit_account_change(app, asked, AuditAction::Update, "account-second-factor", &name).await?;
+    audit_account_change(app, head, AuditAction::Update, "account-second-factor", &name).await?;
     let account = security.with_new_codes(account);
     put(app, &account).await?;
     // Revoke all sessions, because anyone who has the old second factor may be signed in.
@@ -278,12 +278,12 @@ pub(super) async fn put(app: &App, account: &Account) -> Result<(), ApiError> {
 pub(crate) async fn post_remove(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(remove(&app, &asked, name)).await)
+    finish(Box::pin(remove(&app, &head, name)).await)
 }
 
-async fn remove(app: &App, asked: &RequestHead, name: String) -> ApiResult<api::AccountChanged> {
+async fn remove(app: &App, head: &RequestHead, name: String) -> ApiResult<api::AccountChanged> {
     let known = require_principal(security(app)?, &name)?;
     if known.proof == CredentialKind::Provider {
         let reason = "a user of an identity provider cannot be removed here; lock the user instead";
@@ -294,10 +294,10 @@ async fn remove(app: &App, asked: &RequestHead, name: String) -> ApiResult<api::
             "this account is defined in the directory file: remove it there, or lock it here";
         return Err(ApiError::bad_request(reason).with_status(409));
     }
-    if name == asked.caller.principal.as_str() {
+    if name == head.caller.principal.as_str() {
         return Err(ApiError::bad_request("you cannot remove your own account"));
     }
-    audit_account_change(app, asked, AuditAction::Delete, "account-remove", &name).await?;
+    audit_account_change(app, head, AuditAction::Delete, "account-remove", &name).await?;
     account_sync::change(&app.gateway, &name, |entry| {
         *entry = node_auth::stored_entries::StoredEntry::default()
     })

@@ -31,46 +31,48 @@ use serde_json::Value;
 use super::conversions::alert as shown_alert;
 
 /// `GET /api/v1/alerts`: a page contains the alerts of at most `limit` patients.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<AlertList> {
-    asked.only(&["after", "limit"])?;
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let after = decode_page_token(app, asked).await?.map(Bytes::from);
+async fn list(app: &App, head: &RequestHead) -> ApiResult<AlertList> {
+    head.only(&["after", "limit"])?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
+    let after = decode_page_token(app, head).await?.map(Bytes::from);
     let gateway = &app.gateway;
-    let disclosure = begin_list(app, asked, gateway.facility("alerts"), "alerts").await?;
+    let disclosure = begin_list(app, head, gateway.facility("alerts"), "alerts").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let page = query::with_open_alerts(&*snapshot, &gateway.tenant, after, limit).await?;
     drop(snapshot);
     let mut alerts = Vec::new();
     for patient in &page.entities {
         // Each patient entity audits the read of its alerts.
-        let open = open_alerts(gateway, &asked.caller, patient).await?;
+        let open = open_alerts(gateway, &head.caller, patient).await?;
         alerts.extend(open.iter().map(|one| shown_alert(patient, one)));
     }
     if page.entities.is_empty() {
         disclosure.release(()).await?.into_inner();
     }
-    let next = next_page(app, asked, page.next).await?;
+    let next = next_page(app, head, page.next).await?;
     Ok(AlertList { alerts, next })
 }
 
 /// `POST /api/v1/alerts/{patient}/{alert}/acknowledge` and the other alert actions.
 pub(crate) fn post(answer: AlertAction) -> MethodRouter<Arc<App>> {
-    routing::post(move |State(app), Path(named), asked: RequestHead, body: Body| {
-        handle_alert_action(app, named, asked, (answer, body))
+    routing::post(move |State(app), Path((patient, alert)), head: RequestHead, body: Body| {
+        handle_alert_action(app, patient, alert, head, answer, body)
     })
 }
 
 async fn handle_alert_action(
     app: Arc<App>,
-    named: (String, String),
-    asked: RequestHead,
-    answer: (AlertAction, Body),
+    patient: String,
+    alert: String,
+    head: RequestHead,
+    action: AlertAction,
+    body: Body,
 ) -> Response {
-    finish_write(Box::pin(change(&app, &asked, named, answer)).await)
+    finish_write(Box::pin(change(&app, &head, patient, alert, action, body)).await)
 }
 
 /// An action that a clinician performs on an alert.
@@ -136,11 +138,13 @@ fn muted_until(posted: &WriteBody, now: Timestamp) -> ApiResult<Timestamp> {
 
 async fn change(
     app: &Arc<App>,
-    asked: &RequestHead,
-    (patient, alert): (String, String),
-    (answer, body): (AlertAction, Body),
+    head: &RequestHead,
+    patient: String,
+    alert: String,
+    answer: AlertAction,
+    body: Body,
 ) -> ApiResult<(AlertChanged, bool)> {
-    let mut posted = read_write_body(app, asked, body).await?;
+    let mut posted = read_write_body(app, head, body).await?;
     posted.urgency = Urgency::Alarm;
     let gateway = &app.gateway;
     let is_ready = app.status.cluster.as_ref().is_none_or(|cluster| cluster.handles_alerts());
@@ -149,13 +153,13 @@ async fn change(
         return Err(ApiError::new(ErrorCode::NotAvailable, reason));
     }
     let wanted = answer.command(alert, &posted, gateway.runtime.now())?;
-    let patient = patient_lookup::patient(app, asked, &patient, answer.operation()).await?;
-    let answered = command::<Patient>(gateway, asked, &posted, patient.clone(), wanted).await?;
-    let alerts = match answered.reply {
+    let patient = patient_lookup::patient(app, head, &patient, answer.operation()).await?;
+    let result = command::<Patient>(gateway, head, &posted, patient.clone(), wanted).await?;
+    let alerts = match result.reply {
         Some(Reply::Alerts(alerts)) => alerts,
         Some(_) => return unexpected(),
         None => Vec::new(),
     };
     let alert = alerts.first().map(|one| shown_alert(&patient, one));
-    Ok((AlertChanged { alert, patient: patient.key().to_owned() }, answered.is_repeat))
+    Ok((AlertChanged { alert, patient: patient.key().to_owned() }, result.is_repeat))
 }

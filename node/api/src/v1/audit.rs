@@ -26,14 +26,14 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 
 /// `GET /api/v1/audit/verify`.
-pub(crate) async fn get_verify(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(verify(&app, &asked).await)
+pub(crate) async fn get_verify(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(verify(&app, &head).await)
 }
 
-async fn verify(app: &App, asked: &RequestHead) -> ApiResult<Verification> {
-    asked.only(&[])?;
+async fn verify(app: &App, head: &RequestHead) -> ApiResult<Verification> {
+    head.only(&[])?;
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("audit"), "audit-verify").await?;
+    admit(app, head, gateway.facility("audit"), "audit-verify").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let keys = gateway.runtime.audit_public_keys();
     let anchors = app.status.cluster.as_ref().map(|cluster| cluster.audit_anchors());
@@ -67,20 +67,20 @@ async fn verify(app: &App, asked: &RequestHead) -> ApiResult<Verification> {
 pub(crate) async fn get_record(
     State(app): State<Arc<App>>,
     Path((shard, index)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(record(&app, &asked, &shard, &index).await)
+    finish(record(&app, &head, &shard, &index).await)
 }
 
 async fn record(
     app: &App,
-    asked: &RequestHead,
+    request: &RequestHead,
     shard: &str,
     index: &str,
 ) -> ApiResult<ProvenRecord> {
-    asked.only(&[])?;
+    request.only(&[])?;
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("audit"), "audit-prove").await?;
+    admit(app, request, gateway.facility("audit"), "audit-prove").await?;
     let missing =
         || ApiError::new(ErrorCode::BadRequest, "there is no such audit record").with_status(404);
     let (Ok(shard), Ok(index)) = (shard.parse(), index.parse()) else { return Err(missing()) };
@@ -155,21 +155,21 @@ pub(crate) fn audit_record_to_api(entry: &TrailEntry) -> AuditRecord {
 pub(crate) async fn get_patient(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(of_patient(&app, &asked, &id)).await)
+    finish(Box::pin(of_patient(&app, &head, &id)).await)
 }
 
-async fn of_patient(app: &App, asked: &RequestHead, id: &str) -> ApiResult<PatientTrail> {
-    asked.only(&["after", "limit"])?;
-    let limit = asked.limit(1_000, TRAIL_RECORDS_MAX)?;
-    let before = decode_page_token(app, asked)
+async fn of_patient(app: &App, head: &RequestHead, id: &str) -> ApiResult<PatientTrail> {
+    head.only(&["after", "limit"])?;
+    let limit = head.limit(1_000, TRAIL_RECORDS_MAX)?;
+    let before = decode_page_token(app, head)
         .await?
         .map(|place| decode_record_position(&place))
         .transpose()?;
-    let patient = resolve_trail_patient(app, asked, id, "audit-trail").await?;
+    let patient = resolve_trail_patient(app, head, id, "audit-trail").await?;
     let gateway = &app.gateway;
-    let hidden = HiddenEntries::of_own(gateway, &asked.caller, &patient, "audit-trail").await?;
+    let hidden = HiddenEntries::of_own(gateway, &head.caller, &patient, "audit-trail").await?;
     let trail = Trail::of(gateway, &patient).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let total = trail.count(&*snapshot, hidden.as_ref(), TRAIL_RECORDS_MAX).await?;
@@ -178,7 +178,7 @@ async fn of_patient(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Patie
     let mut page = entries.split_off(entries.len().saturating_sub(limit));
     let next = match page.first().filter(|_| !entries.is_empty()) {
         Some(first) => Some(
-            encode_page_token(app, asked, &encode_record_position((first.shard, first.index)))
+            encode_page_token(app, head, &encode_record_position((first.shard, first.index)))
                 .await?,
         ),
         None => None,
@@ -205,15 +205,15 @@ pub(super) fn decode_record_position(place: &[u8]) -> Result<(u16, u64), ApiErro
 /// that trail.
 pub(super) async fn resolve_trail_patient(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     operation: &str,
 ) -> Result<EntityId, ApiError> {
     let own = app.gateway.patient(id);
-    let found = if app.gateway.is_own_record(&asked.caller, &own, operation).await? {
+    let found = if app.gateway.is_own_record(&head.caller, &own, operation).await? {
         Ok(own)
     } else {
-        patient_lookup::patient_at(app, asked, id, "audit", operation).await
+        patient_lookup::patient_at(app, head, id, "audit", operation).await
     };
     let patient = match found {
         Ok(patient) => patient,
@@ -221,6 +221,6 @@ pub(super) async fn resolve_trail_patient(
         Err(error) if error.code == ErrorCode::PatientUnknown => app.gateway.patient(id),
         Err(error) => return Err(error),
     };
-    node_rest::access::audit(app, asked, patient.clone(), operation).await?;
+    node_rest::access::audit(app, head, patient.clone(), operation).await?;
     Ok(patient)
 }

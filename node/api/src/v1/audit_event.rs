@@ -19,21 +19,21 @@ use serde_json::{Value, json};
 use super::audit;
 
 /// Handles the export request.
-pub(crate) async fn get_export(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(export(&app, &asked).await)
+pub(crate) async fn get_export(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(export(&app, &head).await)
 }
 
-async fn export(app: &App, asked: &RequestHead) -> Result<Value, ApiError> {
-    asked.only(&["format", "after", "limit"])?;
-    if asked.parameter("format").is_some_and(|format| format != "fhir") {
+async fn export(app: &App, head: &RequestHead) -> Result<Value, ApiError> {
+    head.only(&["format", "after", "limit"])?;
+    if head.parameter("format").is_some_and(|format| format != "fhir") {
         return Err(ApiError::bad_request("format must be fhir"));
     }
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
     let place =
-        decode_page_token(app, asked).await?.map(|place| audit::decode_record_position(&place));
+        decode_page_token(app, head).await?.map(|place| audit::decode_record_position(&place));
     let (mut shard, mut index) = place.transpose()?.unwrap_or_default();
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("audit"), "audit-export").await?;
+    admit(app, head, gateway.facility("audit"), "audit-export").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let (mut entries, mut looked_at, mut has_more) = (Vec::new(), 0_usize, false);
     let first = shard;
@@ -63,9 +63,9 @@ async fn export(app: &App, asked: &RequestHead) -> Result<Value, ApiError> {
     let Some(map) = bundle.as_object_mut() else { return Ok(Value::Null) };
     if has_more {
         let after =
-            encode_page_token(app, asked, &audit::encode_record_position((shard, index))).await?;
+            encode_page_token(app, head, &audit::encode_record_position((shard, index))).await?;
         // The token is valid only with the same query parameters.
-        let format = asked.parameter("format").map_or("", |_| "format=fhir&");
+        let format = head.parameter("format").map_or("", |_| "format=fhir&");
         let url = format!("/api/v1/audit/export?{format}limit={limit}&after={after}");
         map.insert("link".to_owned(), json!([{ "relation": "next", "url": url }]));
     }

@@ -24,21 +24,21 @@ use super::past::{self, Instants};
 pub(crate) async fn get_scores(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(scores(&app, &asked, &id)).await)
+    finish(Box::pin(scores(&app, &head, &id)).await)
 }
 
-async fn scores(app: &App, asked: &RequestHead, id: &str) -> ApiResult<BedsideScores> {
-    asked.only(&["as-of", "organ-support"])?;
-    let Instants { as_of, .. } = Instants::of(asked)?;
-    let has_no_support = match asked.parameter("organ-support") {
+async fn scores(app: &App, head: &RequestHead, id: &str) -> ApiResult<BedsideScores> {
+    head.only(&["as-of", "organ-support"])?;
+    let Instants { as_of, .. } = Instants::of(head)?;
+    let has_no_support = match head.parameter("organ-support") {
         None => false,
         Some("none") => true,
         Some(_) => return Err(ApiError::bad_request("organ-support must be `none` or omitted")),
     };
-    let patient = patient_lookup::patient(app, asked, id, "scores").await?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    let patient = patient_lookup::patient(app, head, id, "scores").await?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
     // The patient entity authorises and audits the read.
     let read = Command::Read(Read::State);
     let Reply::State(_) = gateway.ask::<Patient>(caller, patient.clone(), read).await? else {

@@ -76,19 +76,19 @@ impl BreachList {
 pub(crate) async fn get_principal(
     State(app): State<Arc<App>>,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(breach_list(&app, &asked, &name)).await)
+    finish(Box::pin(breach_list(&app, &head, &name)).await)
 }
 
-async fn breach_list(app: &App, asked: &RequestHead, name: &str) -> ApiResult<Touched> {
-    asked.only(&["from", "to", "after", "limit"])?;
-    let from = time_parameter(asked, "from")?.unwrap_or(Timestamp::MIN);
-    let to = time_parameter(asked, "to")?.unwrap_or(Timestamp::MAX);
-    let limit = asked.limit(usize::MAX, usize::MAX)?.min(BREACH_PATIENTS_MAX);
-    let after = decode_page_token(app, asked).await?.unwrap_or_default();
+async fn breach_list(app: &App, head: &RequestHead, name: &str) -> ApiResult<Touched> {
+    head.only(&["from", "to", "after", "limit"])?;
+    let from = time_parameter(head, "from")?.unwrap_or(Timestamp::MIN);
+    let to = time_parameter(head, "to")?.unwrap_or(Timestamp::MAX);
+    let limit = head.limit(usize::MAX, usize::MAX)?.min(BREACH_PATIENTS_MAX);
+    let after = decode_page_token(app, head).await?.unwrap_or_default();
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("audit"), "audit-principal").await?;
+    admit(app, head, gateway.facility("audit"), "audit-principal").await?;
     // The log is append-only, so it can be read across several snapshots.
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let (patients, indexed) = (BTreeMap::new(), BTreeMap::new());
@@ -116,12 +116,12 @@ async fn breach_list(app: &App, asked: &RequestHead, name: &str) -> ApiResult<To
         is_whole &= visited.await?;
     }
     let has_more = list.patients.len() > limit;
-    let shown = list.patients.into_iter().take(limit).map(|(patient, (times, first, last))| {
+    let page = list.patients.into_iter().take(limit).map(|(patient, (times, first, last))| {
         TouchedPatient { patient, times, first: instant(first), last: instant(last) }
     });
-    let patients: Vec<TouchedPatient> = shown.collect();
+    let patients: Vec<TouchedPatient> = page.collect();
     let next = match patients.last().filter(|_| has_more) {
-        Some(last) => Some(encode_page_token(app, asked, last.patient.as_bytes()).await?),
+        Some(last) => Some(encode_page_token(app, head, last.patient.as_bytes()).await?),
         None => None,
     };
     let complete = is_whole && list.is_complete;

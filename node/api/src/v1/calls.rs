@@ -34,14 +34,14 @@ const OPERATION: &str = "alert-call-list";
 pub(crate) async fn get_lists(
     State(app): AppState,
     Path(facility): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(lists(&app, &asked, &facility).await)
+    finish(lists(&app, &head, &facility).await)
 }
 
-async fn lists(app: &App, asked: &RequestHead, facility: &str) -> ApiResult<api::CallLists> {
-    asked.only(&[])?;
-    admit(app, asked, app.gateway.facility(facility), OPERATION).await?;
+async fn lists(app: &App, head: &RequestHead, facility: &str) -> ApiResult<api::CallLists> {
+    head.only(&[])?;
+    admit(app, head, app.gateway.facility(facility), OPERATION).await?;
     load_call_lists(app, facility).await
 }
 
@@ -68,25 +68,25 @@ fn call_step_to_api(step: &CallStep) -> api::CallStep {
 pub(crate) async fn post_list(
     State(app): AppState,
     Path(facility): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(set(&app, &asked, &facility, body)).await)
+    finish(Box::pin(set(&app, &head, &facility, body)).await)
 }
 
 async fn set(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     facility: &str,
     body: Body,
 ) -> ApiResult<api::CallLists> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let gateway = &app.gateway;
     let entity = gateway.facility(facility);
-    check_purpose(app, asked, entity.clone(), OPERATION).await?;
-    if !gateway.is_allowed(&asked.caller, AuditAction::Execute, (&entity, OPERATION)) {
+    check_purpose(app, head, entity.clone(), OPERATION).await?;
+    if !gateway.is_allowed(&head.caller, AuditAction::Execute, (&entity, OPERATION)) {
         let denied = ApiError::new(ErrorCode::AccessDenied, "no policy allows this operation");
-        return Err(audit_denial(app, asked, entity, OPERATION, denied).await);
+        return Err(audit_denial(app, head, entity, OPERATION, denied).await);
     }
     let wanted: CallListRequest = serde_json::from_value(posted.body).map_err(|error| {
         ApiError::bad_request(format!("the body is not a valid call list: {error}"))
@@ -96,7 +96,7 @@ async fn set(
         return Err(ApiError::bad_request(problem));
     }
     let ward = wanted.ward.unwrap_or_default();
-    let changed_by = asked.caller.principal.as_str().to_owned();
+    let changed_by = head.caller.principal.as_str().to_owned();
     let list = CallList { steps, changed_by, changed_at: gateway.runtime.now() };
     let CallLists(all) =
         CallLists::read(&*gateway.runtime.snapshot().await?, &gateway.tenant).await?;
@@ -107,7 +107,7 @@ async fn set(
     }
     let row = call_lists::row(&gateway.tenant, facility, &ward, &list);
     let what = (AuditAction::Execute, OPERATION, AuditOutcome::Done);
-    let draft = gateway.draft(&asked.caller, &posted.origin, entity, what);
+    let draft = gateway.draft(&head.caller, &posted.origin, entity, what);
     gateway.runtime.record(draft, vec![row]).await?;
     load_call_lists(app, facility).await
 }
@@ -123,14 +123,14 @@ fn read_step(step: api::CallStep) -> Result<CallStep, ApiError> {
 }
 
 /// `GET /api/v1/alerts/load`.
-pub(crate) async fn get_load(State(app): AppState, asked: RequestHead) -> Response {
-    finish(Box::pin(load(&app, &asked)).await)
+pub(crate) async fn get_load(State(app): AppState, head: RequestHead) -> Response {
+    finish(Box::pin(load(&app, &head)).await)
 }
 
-async fn load(app: &App, asked: &RequestHead) -> ApiResult<AlertLoad> {
-    asked.only(&["facility"])?;
+async fn load(app: &App, head: &RequestHead) -> ApiResult<AlertLoad> {
+    head.only(&["facility"])?;
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("alerts"), "alert-load").await?;
+    admit(app, head, gateway.facility("alerts"), "alert-load").await?;
     let now = gateway.runtime.now();
     let today = now.unix_micros().div_euclid(MICROS_PER_DAY);
     let first_day = today - (LOAD_DAYS - 1);
@@ -139,26 +139,26 @@ async fn load(app: &App, asked: &RequestHead) -> ApiResult<AlertLoad> {
     let first_day = u64::try_from(first_day).unwrap_or(0);
     let mut wards = ward_load::since(&*snapshot, &gateway.tenant, first_day).await?;
     drop(snapshot);
-    if let Some(facility) = asked.parameter("facility") {
+    if let Some(facility) = head.parameter("facility") {
         wards.retain(|(of, _), _| of == facility);
     }
     let mut hours = BTreeMap::new();
     let facilities: BTreeSet<&String> = wards.keys().map(|(facility, _)| facility).collect();
     for facility in facilities {
-        let taken = occupied_bed_hours(app, asked, facility, from, now).await?;
+        let taken = occupied_bed_hours(app, head, facility, from, now).await?;
         hours.insert(facility.clone(), taken);
     }
-    let shown = wards.into_iter().map(|((facility, ward), load)| {
+    let rendered = wards.into_iter().map(|((facility, ward), load)| {
         let taken = hours.get(&facility).and_then(|wards| wards.get(&ward)).copied();
         ward_load_to_api((facility, ward), load, taken.unwrap_or(0))
     });
-    Ok(AlertLoad { from: instant(from), to: instant(now), wards: shown.collect() })
+    Ok(AlertLoad { from: instant(from), to: instant(now), wards: rendered.collect() })
 }
 
 /// Returns the occupied bed-hours of each ward, summed from the census at each full hour.
 async fn occupied_bed_hours(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     facility: &str,
     from: Timestamp,
     to: Timestamp,
@@ -166,8 +166,8 @@ async fn occupied_bed_hours(
     let (gateway, entity) = (&app.gateway, app.gateway.facility(facility));
     let read = Read::CensusSeries { from, to, step_micros: MICROS_PER_HOUR };
     let question = Command::Read(read.clone());
-    let asked = gateway.ask::<Facility>(&asked.caller, entity.clone(), question).await;
-    let reply = match asked {
+    let head = gateway.ask::<Facility>(&head.caller, entity.clone(), question).await;
+    let reply = match head {
         Ok(reply) => past_census::complete(gateway, &entity, &read, reply).await?,
         // The facility has never had a patient, or the caller is denied access.
         Err(SubmitError::Rejected(_)) => return Ok(BTreeMap::new()),
@@ -213,9 +213,12 @@ mod tests {
     fn load_is_per_occupied_bed_day() {
         let of = || ("NORTH".to_owned(), "ICU1".to_owned());
         let load = ward_load::WardLoad { raised: 30, answered: 20 };
-        let shown = ward_load_to_api(of(), load, 240);
-        assert_eq!((shown.bed_days.to_string(), shown.answered_percent), ("10.0".into(), Some(66)));
-        assert_eq!(shown.per_bed_day.unwrap().to_string(), "3.0");
+        let rendered = ward_load_to_api(of(), load, 240);
+        assert_eq!(
+            (rendered.bed_days.to_string(), rendered.answered_percent),
+            ("10.0".into(), Some(66))
+        );
+        assert_eq!(rendered.per_bed_day.unwrap().to_string(), "3.0");
         let empty = ward_load_to_api(of(), ward_load::WardLoad::default(), 0);
         assert_eq!((empty.per_bed_day, empty.answered_percent), (None, None));
     }

@@ -37,19 +37,18 @@ const REASONS: [&str; 6] =
     ["never-answered", "returned", "in-process", "denied", "partly-paid", "patient-owes"];
 
 /// Handles the request for unpaid claims.
-pub(crate) async fn get_unpaid(State(app): AppState, asked: RequestHead) -> Response {
-    finish(Box::pin(list(&app, &asked)).await)
+pub(crate) async fn get_unpaid(State(app): AppState, head: RequestHead) -> Response {
+    finish(Box::pin(list(&app, &head)).await)
 }
 
-async fn list(app: &Arc<App>, asked: &RequestHead) -> ApiResult<UnpaidList> {
-    asked.only(&["insurer", "why", "age", "from", "after", "limit"])?;
-    let wanted = UnpaidFilter::of(asked)?;
+async fn list(app: &Arc<App>, head: &RequestHead) -> ApiResult<UnpaidList> {
+    head.only(&["insurer", "why", "age", "from", "after", "limit"])?;
+    let wanted = UnpaidFilter::of(head)?;
     let now = app.gateway.runtime.now();
-    let first = time_parameter(asked, "from")?.map_or_else(|| a_year_before(now), day);
-    let disclosure =
-        begin_list(app, asked, app.gateway.facility("patients"), "list-unpaid").await?;
-    let base_url = base_url(app, asked);
-    let searcher = Searcher::new(&app.gateway, &asked.caller, &base_url);
+    let first = time_parameter(head, "from")?.map_or_else(|| a_year_before(now), day);
+    let disclosure = begin_list(app, head, app.gateway.facility("patients"), "list-unpaid").await?;
+    let base_url = base_url(app, head);
+    let searcher = Searcher::new(&app.gateway, &head.caller, &base_url);
     let (claims, open) = Box::pin(open_amounts(&searcher, first)).await?;
     // Audit the request regardless of which claims are listed, because the totals disclose data of
     // many patients.
@@ -60,7 +59,7 @@ async fn list(app: &Arc<App>, asked: &RequestHead) -> ApiResult<UnpaidList> {
     let by_why = largest_first(sums(&amounts, |one| one.open.why.as_str().to_owned()));
     let mut by_age = sums(&amounts, |one| one.age().to_owned());
     by_age.sort_by_key(|sum| AGES.iter().position(|(name, _)| *name == sum.name));
-    let mut paged = asked.clone();
+    let mut paged = head.clone();
     if paged.parameter("limit").is_none() {
         paged.pairs.push(("limit".to_owned(), PAGE_AMOUNTS.to_owned()));
     }
@@ -110,8 +109,8 @@ struct UnpaidFilter<'a> {
 }
 
 impl<'a> UnpaidFilter<'a> {
-    fn of(asked: &'a RequestHead) -> Result<Self, ApiError> {
-        let word = |name: &str, known: &[&str]| match asked.parameter(name) {
+    fn of(head: &'a RequestHead) -> Result<Self, ApiError> {
+        let word = |name: &str, known: &[&str]| match head.parameter(name) {
             None | Some("") => Ok(None),
             Some(word) if known.contains(&word) => Ok(Some(word)),
             Some(_) => {
@@ -119,7 +118,7 @@ impl<'a> UnpaidFilter<'a> {
             }
         };
         Ok(Self {
-            insurer: asked.parameter("insurer").filter(|name| !name.is_empty()),
+            insurer: head.parameter("insurer").filter(|name| !name.is_empty()),
             why: word("why", &REASONS)?,
             age: word("age", &AGES.map(|(name, _)| name))?,
         })
@@ -188,13 +187,13 @@ fn sums(amounts: &[OpenAmount<'_>], common: impl Fn(&OpenAmount<'_>) -> String) 
         let sum = sums.entry(name).or_default();
         *sum = (sum.0 + 1, sum.1.saturating_add(one.amount));
     }
-    let told = sums.into_iter().map(|((name, currency), (count, amount))| OpenSum {
+    let totals = sums.into_iter().map(|((name, currency), (count, amount))| OpenSum {
         name,
         currency,
         count,
         amount: number(amount),
     });
-    told.collect()
+    totals.collect()
 }
 
 fn largest_first(mut sums: Vec<OpenSum>) -> Vec<OpenSum> {

@@ -28,18 +28,18 @@ const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// `GET /api/v1/shards`: returns the planned placement, if there is one, together with the stored
 /// state.
-pub(crate) async fn get_shards(State(app): AppState, asked: RequestHead) -> Response {
-    finish(list_shards(&app, &asked).await)
+pub(crate) async fn get_shards(State(app): AppState, head: RequestHead) -> Response {
+    finish(list_shards(&app, &head).await)
 }
 
-async fn list_shards(app: &App, asked: &RequestHead) -> ApiResult<ShardList<Value>> {
-    asked.only(&["after", "limit"])?;
+async fn list_shards(app: &App, head: &RequestHead) -> ApiResult<ShardList<Value>> {
+    head.only(&["after", "limit"])?;
     // In a cluster, shards are ordered by hash range.
     let name = |shard: &Value| match shard["first"].as_str() {
         Some(first) => first.to_owned(),
         None => format!("{:>5}", shard["shard"]),
     };
-    let (shards, next) = page_of(app, asked, shards(app).await?, name).await?;
+    let (shards, next) = page_of(app, head, shards(app).await?, name).await?;
     Ok(ShardList { shards, next })
 }
 
@@ -47,13 +47,13 @@ async fn list_shards(app: &App, asked: &RequestHead) -> ApiResult<ShardList<Valu
 pub(crate) async fn get_shard(
     State(app): AppState,
     Path(shard): Path<u16>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(one_shard(&app, &asked, shard).await)
+    finish(one_shard(&app, &head, shard).await)
 }
 
-async fn one_shard(app: &App, asked: &RequestHead, shard: u16) -> ApiResult {
-    asked.only(&[])?;
+async fn one_shard(app: &App, head: &RequestHead, shard: u16) -> ApiResult {
+    head.only(&[])?;
     let found = shards(app).await?.into_iter().find(|shown| shown["shard"] == shard);
     let missing = || ApiError::bad_request("there is no such shard").with_status(404);
     let mut found = found.ok_or_else(missing)?;
@@ -102,14 +102,14 @@ async fn shards(app: &App) -> Result<Vec<Value>, ApiError> {
 }
 
 /// `GET /api/v1/nodes`.
-pub(crate) async fn get_nodes(State(app): AppState, asked: RequestHead) -> Response {
-    finish(list_nodes(&app, &asked).await)
+pub(crate) async fn get_nodes(State(app): AppState, head: RequestHead) -> Response {
+    finish(list_nodes(&app, &head).await)
 }
 
-async fn list_nodes(app: &App, asked: &RequestHead) -> ApiResult<NodeList<Value>> {
-    asked.only(&["after", "limit"])?;
+async fn list_nodes(app: &App, head: &RequestHead) -> ApiResult<NodeList<Value>> {
+    head.only(&["after", "limit"])?;
     let name = |node: &Value| format!("{:>20}", node["id"]);
-    let (nodes, next) = page_of(app, asked, nodes(app).await, name).await?;
+    let (nodes, next) = page_of(app, head, nodes(app).await, name).await?;
     Ok(NodeList { nodes, next })
 }
 
@@ -158,32 +158,37 @@ fn cluster(app: &App) -> Result<&Arc<dyn ClusterOperations>, ApiError> {
 /// short timeout. The control plane's log records the operation in any case.
 async fn operate(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
     read: impl FnOnce(&WriteBody) -> Result<ClusterOperation, ApiError>,
 ) -> Response {
-    finish(execute_operation(app, asked, body, read).await)
+    finish(execute_operation(app, head, body, read).await)
 }
 
 async fn execute_operation(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
     read: impl FnOnce(&WriteBody) -> Result<ClusterOperation, ApiError>,
 ) -> ApiResult {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let operation = read(&posted)?;
     let is_joining = matches!(operation, ClusterOperation::Join(_));
     let answer = cluster(app)?.operate(operation).await?;
     if !is_joining {
-        let what = step_requests::operation(asked.uri.path(), posted.optional_text("reason"));
-        let what = (AuditAction::Execute, what.as_str());
-        let touched = step_requests::touched(app, asked.uri.path());
-        let about = (app.gateway.facility("cluster"), touched.as_slice());
-        let record = audit_touching(app, asked, about, what);
+        let operation = step_requests::operation(head.uri.path(), posted.optional_text("reason"));
+        let touched = step_requests::touched(app, head.uri.path());
+        let record = audit_touching(
+            app,
+            head,
+            app.gateway.facility("cluster"),
+            touched.as_slice(),
+            AuditAction::Execute,
+            &operation,
+        );
         if !matches!(tokio::time::timeout(RECORD_TIME_MAX, record).await, Ok(Ok(()))) {
-            let principal = &asked.caller.principal;
-            tracing::warn!(%principal, operation = what.1, "the audit record of a cluster \
+            let principal = &head.caller.principal;
+            tracing::warn!(%principal, operation, "the audit record of a cluster \
                 operation has not been written yet");
         }
     }
@@ -191,36 +196,36 @@ async fn execute_operation(
 }
 
 /// `GET /api/v1/control`: returns the leader, the voters, and the reason why no shard is moving.
-pub(crate) async fn get_control(State(app): AppState, asked: RequestHead) -> Response {
-    finish(control(&app, &asked).await)
+pub(crate) async fn get_control(State(app): AppState, head: RequestHead) -> Response {
+    finish(control(&app, &head).await)
 }
 
-async fn control(app: &App, asked: &RequestHead) -> ApiResult {
-    asked.only(&[])?;
+async fn control(app: &App, head: &RequestHead) -> ApiResult {
+    head.only(&[])?;
     Ok(cluster(app)?.control().await)
 }
 
 /// `POST /api/v1/control/hold-upgrade`.
 pub(crate) async fn post_hold_upgrade(
     State(app): AppState,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    operate(&app, &asked, body, |_| Ok(ClusterOperation::HoldUpgrade)).await
+    operate(&app, &head, body, |_| Ok(ClusterOperation::HoldUpgrade)).await
 }
 
 /// `POST /api/v1/control/finish-upgrade`.
 pub(crate) async fn post_finish_upgrade(
     State(app): AppState,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    operate(&app, &asked, body, |_| Ok(ClusterOperation::FinishUpgrade)).await
+    operate(&app, &head, body, |_| Ok(ClusterOperation::FinishUpgrade)).await
 }
 
 /// `POST /api/v1/nodes`: a joining node requests its ID.
-pub(crate) async fn post_node(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    operate(&app, &asked, body, |posted| Ok(ClusterOperation::Join(posted.body.clone()))).await
+pub(crate) async fn post_node(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    operate(&app, &head, body, |posted| Ok(ClusterOperation::Join(posted.body.clone()))).await
 }
 
 /// `POST /api/v1/nodes/{node}/drain`. With `{"for_good": true}`, the drain lasts until an operator
@@ -228,64 +233,64 @@ pub(crate) async fn post_node(State(app): AppState, asked: RequestHead, body: Bo
 pub(crate) async fn post_drain(
     State(app): AppState,
     Path(node): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let read = |posted: &WriteBody| {
         let is_for_good = posted.body["for_good"] == true;
         Ok(ClusterOperation::Drain { node, is_for_good })
     };
-    operate(&app, &asked, body, read).await
+    operate(&app, &head, body, read).await
 }
 
 /// `POST /api/v1/nodes/{node}/resume`.
 pub(crate) async fn post_resume(
     State(app): AppState,
     Path(node): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    operate(&app, &asked, body, |_| Ok(ClusterOperation::Resume { node })).await
+    operate(&app, &head, body, |_| Ok(ClusterOperation::Resume { node })).await
 }
 
 /// `POST /api/v1/nodes/{node}/leave`.
 pub(crate) async fn post_leave(
     State(app): AppState,
     Path(node): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    operate(&app, &asked, body, |_| Ok(ClusterOperation::Leave { node })).await
+    operate(&app, &head, body, |_| Ok(ClusterOperation::Leave { node })).await
 }
 
 /// `POST /api/v1/shards/{shard}/move`; `{"to": "node"}`.
 pub(crate) async fn post_move(
     State(app): AppState,
     Path(shard): Path<u16>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let read = |posted: &WriteBody| {
         Ok(ClusterOperation::Move { shard, to: posted.text("to")?.to_owned() })
     };
-    operate(&app, &asked, body, read).await
+    operate(&app, &head, body, read).await
 }
 
 /// `POST /api/v1/shards/{shard}/cancel`: cancels a move.
 pub(crate) async fn post_cancel(
     State(app): AppState,
     Path(shard): Path<u16>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    operate(&app, &asked, body, |_| Ok(ClusterOperation::Cancel { shard })).await
+    operate(&app, &head, body, |_| Ok(ClusterOperation::Cancel { shard })).await
 }
 
 /// `POST /api/v1/shards/{shard}/split`; `{"at": "8000000000000000"}`, a hash in hexadecimal.
 pub(crate) async fn post_split(
     State(app): AppState,
     Path(shard): Path<u16>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let read = |posted: &WriteBody| {
@@ -298,7 +303,7 @@ pub(crate) async fn post_split(
             hash.map_err(|_| ApiError::bad_request("at must be a 64-bit hash in hexadecimal"))?;
         Ok(ClusterOperation::Split { shard, at: Some(hash) })
     };
-    operate(&app, &asked, body, read).await
+    operate(&app, &head, body, read).await
 }
 
 /// `POST /api/v1/shards/{shard}/merge`; `{"with": 7}`, the adjacent shard with the higher hash
@@ -306,7 +311,7 @@ pub(crate) async fn post_split(
 pub(crate) async fn post_merge(
     State(app): AppState,
     Path(lower): Path<u16>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let read = |posted: &WriteBody| {
@@ -314,5 +319,5 @@ pub(crate) async fn post_merge(
         let upper = upper.ok_or_else(|| ApiError::bad_request("with must be a shard number"))?;
         Ok(ClusterOperation::Merge { lower, upper })
     };
-    operate(&app, &asked, body, read).await
+    operate(&app, &head, body, read).await
 }

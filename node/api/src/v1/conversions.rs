@@ -68,11 +68,11 @@ pub(crate) fn reference_range_to_api(usual: &ReferenceStanding) -> view::Usual {
 /// reference range, because the laboratory has more information. A flag that only marks a value as
 /// off the instrument's scale has no interpretation.
 pub(crate) fn meaning(
-    said: Abnormality,
+    reported: Abnormality,
     usual: Option<&ReferenceStanding>,
 ) -> Option<&'static str> {
     let standing = usual.map(|usual| usual.standing).unwrap_or_default();
-    let word = match (said, standing) {
+    let word = match (reported, standing) {
         (Abnormality::CriticalLow, _) => "critically-low",
         (Abnormality::CriticalHigh, _) => "critically-high",
         (Abnormality::CriticalAbnormal, RangeStanding::Below) => "critically-low",
@@ -251,7 +251,7 @@ mod tests {
         assert_eq!(word("HH", RangeStanding::Above), Some("critically-high"));
         assert_eq!(word("A", RangeStanding::Below), Some("low"));
         assert_eq!(word("", RangeStanding::Above), Some("high"));
-        assert_eq!(word("<", RangeStanding::Within), Some("usual"), "less than can be measured");
+        assert_eq!(word("<", RangeStanding::Within), Some("usual"), "below the detection limit");
         assert_eq!(meaning(Abnormality::Unstated, None), None);
         assert_eq!(meaning(Abnormality::from_code("L"), None), Some("low"));
     }

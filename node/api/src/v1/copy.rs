@@ -41,18 +41,18 @@ const FILTERED: Tag = (
 pub(crate) async fn get_copy(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(copy(&app, &asked, &id)).await)
+    finish(Box::pin(copy(&app, &head, &id)).await)
 }
 
-async fn copy(app: &Arc<App>, asked: &RequestHead, id: &str) -> ApiResult {
-    asked.only(&[])?;
-    let patient = patient_lookup::patient(app, asked, id, OPERATION).await?;
-    access::audit(app, asked, patient.clone(), OPERATION).await?;
-    let (trail, tag) = Box::pin(trail(app, asked, &patient)).await?;
-    let base_url = base_url(app, asked);
-    let searcher = Searcher::new(&app.gateway, &asked.caller, &base_url);
+async fn copy(app: &Arc<App>, head: &RequestHead, id: &str) -> ApiResult {
+    head.only(&[])?;
+    let patient = patient_lookup::patient(app, head, id, OPERATION).await?;
+    access::audit(app, head, patient.clone(), OPERATION).await?;
+    let (trail, tag) = Box::pin(trail(app, head, &patient)).await?;
+    let base_url = base_url(app, head);
+    let searcher = Searcher::new(&app.gateway, &head.caller, &base_url);
     let resources = everything(&searcher, patient.key(), &[]).await?;
     let mut bundled: Vec<Value> =
         resources.into_iter().map(|resource| entry(&base_url, resource)).collect();
@@ -77,10 +77,10 @@ async fn copy(app: &Arc<App>, asked: &RequestHead, id: &str) -> ApiResult {
 /// omitted.
 async fn trail(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     patient: &EntityId,
 ) -> Result<(Vec<TrailEntry>, Option<Tag>), ApiError> {
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let log = gateway.facility("audit");
     let reads_log = gateway.is_allowed(caller, AuditAction::Read, (&log, OPERATION));
     let is_for_patient = caller.purpose == "PATRQT";

@@ -49,17 +49,17 @@ type WriteResult = ApiResult<(CorrectionResult, bool)>;
 /// `POST /api/v1/corrections/move`.
 pub(crate) async fn post_move(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let work = async {
-        let (body, posted) = parse::<MoveItemsRequest>(&app, &asked, body).await?;
+        let (body, posted) = parse::<MoveItemsRequest>(&app, &head, body).await?;
         let selection = selection(&body.items, &body.messages)?;
         let name = operation(CorrectionKind::Move);
-        let patient = patient_lookup::patient(&app, &asked, &body.patient, &name).await?;
-        let target = patient_lookup::patient(&app, &asked, &body.target, &name).await?;
+        let patient = patient_lookup::patient(&app, &head, &body.patient, &name).await?;
+        let target = patient_lookup::patient(&app, &head, &body.target, &name).await?;
         let what = (new_id(&posted), patient, Operation::Move { selection, target });
-        run(&app, &asked, &posted, what, &body.reason, body.dry_run).await
+        run(&app, &head, &posted, what, &body.reason, body.dry_run).await
     };
     finish_write(Box::pin(work).await)
 }
@@ -67,16 +67,16 @@ pub(crate) async fn post_move(
 /// `POST /api/v1/corrections/retract`.
 pub(crate) async fn post_retract(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let work = async {
-        let (body, posted) = parse::<RetractItemsRequest>(&app, &asked, body).await?;
+        let (body, posted) = parse::<RetractItemsRequest>(&app, &head, body).await?;
         let selection = selection(&body.items, &body.messages)?;
         let name = operation(CorrectionKind::Retract);
-        let patient = patient_lookup::patient(&app, &asked, &body.patient, &name).await?;
+        let patient = patient_lookup::patient(&app, &head, &body.patient, &name).await?;
         let what = (new_id(&posted), patient, Operation::Retract { selection });
-        run(&app, &asked, &posted, what, &body.reason, body.dry_run).await
+        run(&app, &head, &posted, what, &body.reason, body.dry_run).await
     };
     finish_write(Box::pin(work).await)
 }
@@ -84,23 +84,23 @@ pub(crate) async fn post_retract(
 /// `POST /api/v1/corrections/split`.
 pub(crate) async fn post_split(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let work = async {
-        let (body, posted) = parse::<SplitRecordRequest>(&app, &asked, body).await?;
+        let (body, posted) = parse::<SplitRecordRequest>(&app, &head, body).await?;
         let (messages, person) = (digests(&body.messages)?, body.person);
         if messages.is_empty() && person.is_none() {
             return Err(ApiError::bad_request("person or messages is required"));
         }
         let name = operation(CorrectionKind::Split);
-        let patient = patient_lookup::patient(&app, &asked, &body.patient, &name).await?;
+        let patient = patient_lookup::patient(&app, &head, &body.patient, &name).await?;
         let target = match &body.target {
-            Some(target) => Some(patient_lookup::patient(&app, &asked, target, &name).await?),
+            Some(target) => Some(patient_lookup::patient(&app, &head, target, &name).await?),
             None => None,
         };
         let what = (new_id(&posted), patient, Operation::Split { messages, person, target });
-        run(&app, &asked, &posted, what, &body.reason, body.dry_run).await
+        run(&app, &head, &posted, what, &body.reason, body.dry_run).await
     };
     finish_write(Box::pin(work).await)
 }
@@ -109,34 +109,34 @@ pub(crate) async fn post_split(
 pub(crate) async fn post_revert(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     let work = async {
-        let (body, posted) = parse::<RevertRequest>(&app, &asked, body).await?;
+        let (body, posted) = parse::<RevertRequest>(&app, &head, body).await?;
         let (name, desk) = (operation(CorrectionKind::Revert), app.gateway.facility("patients"));
-        check_purpose(&app, &asked, desk.clone(), &name).await?;
+        check_purpose(&app, &head, desk.clone(), &name).await?;
         let found = match id.len() {
             ID_DIGITS => index::find(&app.gateway, &id).await?,
             _ => None,
         };
         let Some((patient, _)) = found else {
             let error = ApiError::new(ErrorCode::FhirNotFound, "there is no such correction");
-            return Err(audit_denial(&app, &asked, desk, &name, error).await);
+            return Err(audit_denial(&app, &head, desk, &name, error).await);
         };
         let what = (id.clone(), patient, Operation::Revert);
-        run(&app, &asked, &posted, what, &body.reason, body.dry_run).await
+        run(&app, &head, &posted, what, &body.reason, body.dry_run).await
     };
     finish_write(Box::pin(work).await)
 }
 
 async fn parse<T: DeserializeOwned>(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> Result<(T, WriteBody), ApiError> {
-    asked.only(&[])?;
-    let posted = read_write_body(app, asked, body).await?;
+    head.only(&[])?;
+    let posted = read_write_body(app, head, body).await?;
     let parsed = T::deserialize(&posted.body).map_err(|error| {
         // Return serde's message only if it is about a field name. Its other messages quote the
         // value, which may be patient data (PHI-1).
@@ -173,7 +173,7 @@ fn digests(messages: &[String]) -> Result<BTreeSet<MessageDigest>, ApiError> {
 
 async fn run(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     posted: &WriteBody,
     (id, patient, operation): (String, EntityId, Operation),
     reason: &str,
@@ -186,7 +186,7 @@ async fn run(
     }
     let (kind, content) = (operation.kind().label().to_owned(), posted.origin.content);
     let request = Request { id, content, patient, operation, reason, is_dry_run };
-    let (parts, is_repeat) = Box::pin(correct(&app.gateway, &asked.caller, &request)).await?;
+    let (parts, is_repeat) = Box::pin(correct(&app.gateway, &head.caller, &request)).await?;
     let records = parts.iter().map(corrected_record).collect();
     Ok((CorrectionResult { id: request.id, kind, dry_run: is_dry_run, records }, is_repeat))
 }
@@ -233,38 +233,38 @@ pub(super) async fn load_if_readable(
 /// Resolves and loads a patient record, for a listing of that record alone. The read is audited.
 pub(super) async fn named_record(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     operation: &str,
 ) -> Result<(PatientState, Permit), ApiError> {
-    let patient = patient_lookup::patient(app, asked, name, operation).await?;
-    let mut disclosure = Disclosure::new(&app.gateway, &asked.caller, (patient.clone(), operation));
+    let patient = patient_lookup::patient(app, head, name, operation).await?;
+    let mut disclosure = Disclosure::new(&app.gateway, &head.caller, (patient.clone(), operation));
     let Some(record) = load_if_readable(app, &disclosure, &patient).await? else {
         let error = ApiError::new(ErrorCode::PatientUnknown, "there is no such patient");
-        return Err(audit_denial(app, asked, patient, operation, error).await);
+        return Err(audit_denial(app, head, patient, operation, error).await);
     };
     disclosure.add(&record.1);
     Ok(disclosure.release_to_trail(record).await?.into_inner())
 }
 
 /// `GET /api/v1/corrections?patient=&limit=&after=`.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(list(&app, &asked)).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(list(&app, &head)).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<CorrectionList> {
-    asked.only(&["patient", "after", "limit"])?;
-    if let Some(name) = asked.parameter("patient") {
-        let record = named_record(app, asked, name, LIST).await?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<CorrectionList> {
+    head.only(&["patient", "after", "limit"])?;
+    if let Some(name) = head.parameter("patient") {
+        let record = named_record(app, head, name, LIST).await?;
         let made = record.0.corrections.iter().filter(|one| one.kind != CorrectionKind::Revert);
         let all = made.rev().map(|one| to_api(&record, one)).collect();
         let name = |one: &api::Correction| one.id.clone();
-        let (corrections, next) = page_of(app, asked, all, name).await?;
+        let (corrections, next) = page_of(app, head, all, name).await?;
         return Ok(CorrectionList { corrections, next });
     }
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let after = decode_page_token(app, asked).await?.map(Bytes::from);
-    let mut disclosure = begin_list(app, asked, app.gateway.facility("patients"), LIST).await?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
+    let after = decode_page_token(app, head).await?.map(Bytes::from);
+    let mut disclosure = begin_list(app, head, app.gateway.facility("patients"), LIST).await?;
     let (found, next) = index::page(&app.gateway, after, limit).await?;
     let mut corrections = Vec::new();
     for (id, patient) in found {
@@ -274,7 +274,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<CorrectionList> {
         disclosure.add(&record.1);
     }
     let corrections = disclosure.release(corrections).await?.into_inner();
-    Ok(CorrectionList { corrections, next: next_page(app, asked, next).await? })
+    Ok(CorrectionList { corrections, next: next_page(app, head, next).await? })
 }
 
 fn to_api((state, permit): &(PatientState, Permit), correction: &Correction) -> api::Correction {

@@ -47,22 +47,22 @@ const STRIP_SECONDS_MAX: i64 = 30;
 pub(crate) async fn get_device(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(show(&app, &asked, &id).await)
+    finish(show(&app, &head, &id).await)
 }
 
-async fn show(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::Device> {
-    asked.only(&[])?;
+async fn show(app: &App, head: &RequestHead, id: &str) -> ApiResult<api::Device> {
+    head.only(&[])?;
     let device = app.gateway.device(id);
-    check_purpose(app, asked, device.clone(), "device-state").await?;
-    let visible = devices::device(&app.gateway, &asked.caller, "api", &device).await?;
+    check_purpose(app, head, device.clone(), "device-state").await?;
+    let visible = devices::device(&app.gateway, &head.caller, "api", &device).await?;
     let VisibleDevice { state, withheld_since } = visible.into_inner();
-    let mut shown = device_state_to_api(&device, &state);
+    let mut rendered = device_state_to_api(&device, &state);
     if let Some(since) = withheld_since {
-        shown.association = Some(Association { patient: String::new(), since: instant(since) });
+        rendered.association = Some(Association { patient: String::new(), since: instant(since) });
     }
-    Ok(shown)
+    Ok(rendered)
 }
 
 fn device_state_to_api(device: &EntityId, state: &DeviceState) -> api::Device {
@@ -97,14 +97,14 @@ fn association((patient, since): &(EntityId, Timestamp)) -> Association {
 pub(crate) async fn get_strip(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(strip(&app, &asked, &id).await)
+    finish(strip(&app, &head, &id).await)
 }
 
-async fn strip(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Strip> {
-    asked.only(&["seconds"])?;
-    let seconds = match asked.parameter("seconds") {
+async fn strip(app: &App, head: &RequestHead, id: &str) -> ApiResult<Strip> {
+    head.only(&["seconds"])?;
+    let seconds = match head.parameter("seconds") {
         None => STRIP_SECONDS,
         Some(stated) => {
             let seconds =
@@ -114,8 +114,8 @@ async fn strip(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Strip> {
         }
     };
     let device = app.gateway.device(id);
-    check_purpose(app, asked, device.clone(), "device-strip").await?;
-    let curves = Box::pin(devices::strip(&app.gateway, &asked.caller, &device)).await?;
+    check_purpose(app, head, device.clone(), "device-strip").await?;
+    let curves = Box::pin(devices::strip(&app.gateway, &head.caller, &device)).await?;
     let (svg, curves) = draw(&curves.into_inner(), seconds);
     let at = |column: usize| i64::try_from(column).unwrap_or(0) * seconds * 1_000 / COLUMNS;
     let points = |part: DrawnPart| {
@@ -137,65 +137,65 @@ async fn strip(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Strip> {
 /// device but not read it.
 async fn check_write(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     device: &EntityId,
     action: AuditAction,
     operation: &str,
 ) -> Result<(), ApiError> {
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let is_allowed = gateway.is_allowed(caller, action, (device, operation));
-    check_purpose_and(is_allowed, gateway, caller, (device.clone(), operation)).await
+    check_purpose_and(is_allowed, gateway, caller, device.clone(), operation).await
 }
 
 /// Sends a command to a device, with authorisation and an audit record for each affected patient.
 async fn write(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     posted: &WriteBody,
     device: &EntityId,
     wanted: Command,
 ) -> Result<Submitted<Reply>, ApiError> {
-    let who = (&app.gateway, &asked.caller);
-    let write = DeviceWrite::check(who, &posted.origin, device, &wanted).await?;
-    let answered = command::<Device>(&app.gateway, asked, posted, device.clone(), wanted).await?;
-    write.record(who, &posted.origin).await?;
-    Ok(answered)
+    let (gateway, caller) = (&app.gateway, &head.caller);
+    let write = DeviceWrite::check(gateway, caller, &posted.origin, device, &wanted).await?;
+    let result = command::<Device>(&app.gateway, head, posted, device.clone(), wanted).await?;
+    write.record(gateway, caller, &posted.origin).await?;
+    Ok(result)
 }
 
 /// Returns whether a response may identify the device's patient. Returns false for a sending
 /// system, because its access to the patient is never checked.
-fn names_patient(app: &App, asked: &RequestHead) -> bool {
-    Writer::of((&app.gateway, &asked.caller)) != Writer::SendingSystem
+fn names_patient(app: &App, head: &RequestHead) -> bool {
+    Writer::of(&app.gateway, &head.caller) != Writer::SendingSystem
 }
 
 /// `POST /api/v1/devices/{id}/associate`.
 pub(crate) async fn post_associate(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(associate(&app, &asked, &id, body, true)).await)
+    finish_write(Box::pin(associate(&app, &head, &id, body, true)).await)
 }
 
 /// `POST /api/v1/devices/{id}/dissociate`.
 pub(crate) async fn post_dissociate(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(associate(&app, &asked, &id, body, false)).await)
+    finish_write(Box::pin(associate(&app, &head, &id, body, false)).await)
 }
 
 async fn associate(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
     joins: bool,
 ) -> ApiResult<(Associated, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let at = match optional_field(&posted, "at") {
         None => app.gateway.runtime.now(),
         // A number is rejected, because its unit would be unknown.
@@ -204,89 +204,95 @@ async fn associate(
     let device = app.gateway.device(id);
     let wanted = if joins {
         let patient = posted.text("patient")?;
-        check_write(app, asked, &device, AuditAction::Update, "device-associate").await?;
+        check_write(app, head, &device, AuditAction::Update, "device-associate").await?;
         let patient =
-            patient_lookup::patient_of_write(app, asked, patient, "device-associate").await?;
+            patient_lookup::patient_of_write(app, head, patient, "device-associate").await?;
         Command::Associate { patient, at }
     } else {
-        check_write(app, asked, &device, AuditAction::Update, "device-dissociate").await?;
+        check_write(app, head, &device, AuditAction::Update, "device-dissociate").await?;
         Command::Dissociate { at }
     };
-    let answered = write(app, asked, &posted, &device, wanted).await?;
-    let (previous, current) = match answered.reply {
+    let result = write(app, head, &posted, &device, wanted).await?;
+    let (previous, current) = match result.reply {
         Some(Reply::Associated { previous, current }) => (Some(previous), Some(current)),
         Some(_) => return unexpected(),
         None => (None, None),
     };
-    let previous = previous.filter(|_| names_patient(app, asked));
+    let previous = previous.filter(|_| names_patient(app, head));
     let answer = Associated {
         device: device.key().to_owned(),
         previous: previous.map(|patient| patient.map(|patient| patient.key().to_owned())),
         association: current.map(|current| current.as_ref().map(association)),
     };
-    Ok((answer, answered.is_repeat))
+    Ok((answer, result.is_repeat))
 }
 
 /// `POST /api/v1/devices/{id}/interval`.
 pub(crate) async fn post_interval(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(set_interval(&app, &asked, &id, body).await)
+    finish_write(set_interval(&app, &head, &id, body).await)
 }
 
 async fn set_interval(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<(Interval, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let device = app.gateway.device(id);
-    check_write(app, asked, &device, AuditAction::Update, "device-interval").await?;
+    check_write(app, head, &device, AuditAction::Update, "device-interval").await?;
     let seconds = posted.number("seconds").and_then(|seconds| i64::try_from(seconds).ok());
     let seconds =
         seconds.ok_or_else(|| ApiError::bad_request("seconds must be a non-negative integer"))?;
     let interval_micros = seconds.saturating_mul(MICROS_PER_SECOND);
     let answer = Interval { device: device.key().to_owned(), interval_seconds: seconds };
     let wanted = Command::SetInterval { interval_micros };
-    let answered = write(app, asked, &posted, &device, wanted).await?;
-    Ok((answer, answered.is_repeat))
+    let result = write(app, head, &posted, &device, wanted).await?;
+    Ok((answer, result.is_repeat))
 }
 
 /// `POST /api/v1/devices/{id}/samples`.
 pub(crate) async fn post_samples(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(receive_samples(&app, &asked, &id, body)).await)
+    finish_write(Box::pin(receive_samples(&app, &head, &id, body)).await)
 }
 
 async fn receive_samples(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<(SamplesTaken, bool)> {
-    let raw = node_rest::body::receive_small(app, &asked.headers, body).await?.bytes.clone();
-    let result = samples(app, asked, id, raw.clone()).await;
-    let source = SourceId::new(format!("api:{}", asked.caller.principal));
+    let raw = node_rest::body::receive_small(app, &head.headers, body).await?.bytes.clone();
+    let result = samples(app, head, id, raw.clone()).await;
+    let source = SourceId::new(format!("api:{}", head.caller.principal));
     match result {
         Ok(answer) => {
-            let came = Arrival { kind: "Observation", ..Arrival::default() };
-            traffic::record_client_arrival(&app.gateway, &asked.caller, source.as_str(), &came);
+            let arrival = Arrival { kind: "Observation", ..Arrival::default() };
+            traffic::record_client_arrival(&app.gateway, &head.caller, source.as_str(), &arrival);
             Ok(answer)
         }
         Err(error) => {
-            let entrance = RequestTarget::new("POST", asked.uri.path());
-            let input = (&raw[..], "application/json");
-            let kept =
-                rejection::keep(&app.gateway, &asked.caller, &source, &entrance, input, error)
-                    .await;
+            let target = RequestTarget::new("POST", head.uri.path());
+            let kept = rejection::keep(
+                &app.gateway,
+                &head.caller,
+                &source,
+                &target,
+                &raw[..],
+                "application/json",
+                error,
+            )
+            .await;
             if kept.quarantine.is_some() {
                 app.metrics.count(Count::Quarantined);
             }
@@ -298,14 +304,14 @@ async fn receive_samples(
 /// Ingests a batch of samples. Also used to replay a batch from quarantine.
 pub(crate) async fn samples(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     raw: bytes::Bytes,
 ) -> ApiResult<(SamplesTaken, bool)> {
-    let mut posted = read_write_body(app, asked, Body::from(raw)).await?;
+    let mut posted = read_write_body(app, head, Body::from(raw)).await?;
     posted.urgency = Urgency::Bulk;
     let device = app.gateway.device(id);
-    check_write(app, asked, &device, AuditAction::Create, "device-samples").await?;
+    check_write(app, head, &device, AuditAction::Create, "device-samples").await?;
     posted.origin.message = Some(MessageDigest::of(&posted.raw));
     app.gateway.shared.get::<DeviceRates>().admit(&app.gateway, &device)?;
     let summary = summary(app, &posted)?;
@@ -317,13 +323,13 @@ pub(crate) async fn samples(
     Box::pin(check_patients(&app.gateway, &device, &summary, &named, &mut observations)).await?;
     let (gateway, curves) = (&app.gateway, waveform_observations(&observations));
     let wanted = Command::RecordSamples { summary, observations };
-    let answered = write(app, asked, &posted, &device, wanted).await?;
+    let result = write(app, head, &posted, &device, wanted).await?;
     gateway.shared.get::<Waveforms>().note(&curves);
-    match answered.reply {
+    match result.reply {
         Some(Reply::Recorded(recorded)) => {
-            let repeated = answered.is_repeat || recorded.order == BatchOrder::Repeated;
+            let repeated = result.is_repeat || recorded.order == BatchOrder::Repeated;
             let mut taken = recorded_to_api(&device, &recorded);
-            taken.patient = taken.patient.filter(|_| names_patient(app, asked));
+            taken.patient = taken.patient.filter(|_| names_patient(app, head));
             Ok((taken, repeated))
         }
         Some(_) => unexpected(),

@@ -37,18 +37,18 @@ const PART_LENGTH_MAX: usize = 200;
 pub(crate) async fn get_disclosures(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(disclosures(&app, &asked, &id)).await)
+    finish(Box::pin(disclosures(&app, &head, &id)).await)
 }
 
-async fn disclosures(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::Accounting> {
-    asked.only(&["from", "to", "after", "limit"])?;
+async fn disclosures(app: &App, head: &RequestHead, id: &str) -> ApiResult<api::Accounting> {
+    head.only(&["from", "to", "after", "limit"])?;
     let now = app.gateway.runtime.now();
     let usual = now.plus_micros(-DAYS * MICROS_PER_DAY);
-    let from = time_parameter(asked, "from")?.unwrap_or(usual);
-    let to = time_parameter(asked, "to")?.unwrap_or(now.plus_micros(1));
-    let patient = resolve_trail_patient(app, asked, id, "audit-disclosures").await?;
+    let from = time_parameter(head, "from")?.unwrap_or(usual);
+    let to = time_parameter(head, "to")?.unwrap_or(now.plus_micros(1));
+    let patient = resolve_trail_patient(app, head, id, "audit-disclosures").await?;
     let (rows, suspended) = (BTreeMap::new(), BTreeMap::new());
     let mut accounting = DisclosureAccounting { from, to, rows, suspended, is_cut: false };
     let trail = Trail::of(&app.gateway, &patient).await?;
@@ -60,11 +60,11 @@ async fn disclosures(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api:
     let is_whole = trail.visit(&*snapshot, period, REPORT_RECORDS_MAX, take).await?;
     accounting.is_cut |= !is_whole;
     let DisclosureAccounting { rows, suspended, is_cut, .. } = accounting;
-    let is_told = |who: &str| suspended.get(who).is_none_or(|until| *until <= now);
-    let told = rows.iter().filter(|((who, _), _)| is_told(who));
-    let told = told.map(|(key, row)| disclosure_to_api(app, key, row)).collect();
+    let is_reported = |who: &str| suspended.get(who).is_none_or(|until| *until <= now);
+    let reported = rows.iter().filter(|((who, _), _)| is_reported(who));
+    let reported = reported.map(|(key, row)| disclosure_to_api(app, key, row)).collect();
     let name = |one: &Disclosure| format!("{}\n{}", one.principal, one.why);
-    let (disclosures, next) = page_of(app, asked, told, name).await?;
+    let (disclosures, next) = page_of(app, head, reported, name).await?;
     Ok(api::Accounting {
         patient: patient.key().to_owned(),
         from: instant(from),
@@ -100,19 +100,19 @@ fn disclosure_to_api(app: &App, (who, why): &(String, String), row: &Disclosed) 
 pub(crate) async fn post_disclosure(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(record_disclosure(&app, &asked, &id, body)).await)
+    finish(Box::pin(record_disclosure(&app, &head, &id, body)).await)
 }
 
 async fn record_disclosure(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<DisclosureNoted> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let text = |name: &str| -> Result<String, ApiError> {
         let text = posted.text(name)?.trim();
         if text.is_empty() || text.chars().count() > PART_LENGTH_MAX {
@@ -138,7 +138,7 @@ async fn record_disclosure(
         });
         format!("{DISCLOSED}{parts}")
     };
-    let patient = resolve_trail_patient(app, asked, id, "audit-disclosures").await?;
-    audit_as(app, asked, patient.clone(), (AuditAction::Execute, &operation)).await?;
+    let patient = resolve_trail_patient(app, head, id, "audit-disclosures").await?;
+    audit_as(app, head, patient.clone(), AuditAction::Execute, &operation).await?;
     Ok(DisclosureNoted { patient: patient.key().to_owned(), recipient })
 }

@@ -24,10 +24,10 @@ use super::timeline_text::{ItemSource, items_of};
 /// Returns the effects that an HL7 v2 message would have.
 pub(super) async fn hl7_dry_run_to_api(
     app: &App,
-    asked: &RequestHead,
-    rehearsal: &message::MessageDryRun,
+    head: &RequestHead,
+    dry_run: &message::MessageDryRun,
 ) -> ApiResult<Rehearsal> {
-    let message::MessageDryRun { header, failure, warnings, suspects, acts } = rehearsal;
+    let message::MessageDryRun { header, failure, warnings, suspects, acts } = dry_run;
     let source = header.as_ref().map(|header| header.source.clone());
     let source = source.unwrap_or_else(|| SourceId::new("unknown"));
     let pair = |(one, other): &(EntityId, EntityId)| (one.key().to_owned(), other.key().to_owned());
@@ -41,14 +41,14 @@ pub(super) async fn hl7_dry_run_to_api(
         refused: failure.as_ref().map(failure_to_api),
         warnings: warnings.iter().map(warning).collect(),
         perhaps_one_person: suspects.iter().map(pair).collect(),
-        ..dry_run_commands_to_api(app, asked, &source, acts).await?
+        ..dry_run_commands_to_api(app, head, &source, acts).await?
     })
 }
 
 /// Returns the effects that a FHIR write would have, or the reason why it would be rejected.
 pub(super) async fn fhir_dry_run_to_api(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     source: &SourceId,
     acts: Result<Vec<DryRunCommand>, ApiError>,
 ) -> ApiResult<Rehearsal> {
@@ -60,28 +60,28 @@ pub(super) async fn fhir_dry_run_to_api(
             let location = location.unwrap_or_default();
             let code = error.code.as_str().to_owned();
             let refused = Some(Finding { code, location, reason: error.message });
-            let none = dry_run_commands_to_api(app, asked, source, &[]).await?;
+            let none = dry_run_commands_to_api(app, head, source, &[]).await?;
             return Ok(Rehearsal { would_be_taken: false, refused, ..none });
         }
     };
-    dry_run_commands_to_api(app, asked, source, &acts).await
+    dry_run_commands_to_api(app, head, source, &acts).await
 }
 
 async fn dry_run_commands_to_api(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     source: &SourceId,
     acts: &[DryRunCommand],
 ) -> ApiResult<Rehearsal> {
     let mut views = BTreeMap::new();
     for act in acts {
         if !views.contains_key(&act.patient) {
-            views.insert(act.patient.clone(), view(app, asked, act).await?);
+            views.insert(act.patient.clone(), view(app, head, act).await?);
         }
     }
     let patients = acts.iter().map(|act| {
         let view = views.get(&act.patient).unwrap_or(&None);
-        dry_run_command_to_api(app, asked, source, act, view)
+        dry_run_command_to_api(app, head, source, act, view)
     });
     Ok(Rehearsal {
         source: source.as_str().to_owned(),
@@ -103,17 +103,17 @@ type RecordVisibility = Option<Withheld>;
 /// authorises and audits the read (AUD-1).
 async fn view(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     act: &DryRunCommand,
 ) -> Result<RecordVisibility, ApiError> {
     let patient = &act.patient;
     if !act.is_known {
-        audit_as(app, asked, patient.clone(), (AuditAction::Read, "try-message")).await?;
+        audit_as(app, head, patient.clone(), AuditAction::Read, "try-message").await?;
         return Ok(Some(Withheld::default()));
     }
     let read = Command::Read(Read::State);
-    match app.gateway.ask::<Patient>(&asked.caller, patient.clone(), read).await {
-        Ok(_) => Ok(Some(app.gateway.withheld(&asked.caller, patient).await?)),
+    match app.gateway.ask::<Patient>(&head.caller, patient.clone(), read).await {
+        Ok(_) => Ok(Some(app.gateway.withheld(&head.caller, patient).await?)),
         Err(SubmitError::Rejected(rejection)) if rejection.denied => Ok(None),
         Err(error) => Err(error.into()),
     }
@@ -146,22 +146,22 @@ fn warning(warning: &Hl7Error) -> Finding {
 
 fn dry_run_command_to_api(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     source: &SourceId,
     act: &DryRunCommand,
     view: &RecordVisibility,
 ) -> Rehearsed {
     let (would_record, refused) = match &act.events {
         Ok(events) => {
-            let told = ItemSource {
+            let item_source = ItemSource {
                 recorded_at: app.gateway.runtime.now(),
                 source,
                 message: MessageDigest::default(),
-                by: asked.caller.principal.as_str(),
+                by: head.caller.principal.as_str(),
             };
-            let shown: Vec<Event> =
+            let api_events: Vec<Event> =
                 events.iter().filter(|event| is_event_visible(view, event)).cloned().collect();
-            (items_of(&told, &shown), None)
+            (items_of(&item_source, &api_events), None)
         }
         Err(rejection) => {
             let (code, reason) = (rejection.code.as_str(), rejection.reason.to_string());

@@ -36,24 +36,23 @@ const OPERATION: &str = "duplicates";
 /// `GET /api/v1/patients/duplicates?verdict=same&limit=100&after=`. A page ends with the patient
 /// whose pairs fill it, or after a thousand patients have been examined, regardless of the number
 /// of pairs found.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(list(&app, &asked)).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(list(&app, &head)).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<DuplicateList> {
-    asked.only(&["after", "limit", "verdict"])?;
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let after = decode_page_token(app, asked).await?.map(Bytes::from);
-    let least = match asked.parameter("verdict") {
+async fn list(app: &App, head: &RequestHead) -> ApiResult<DuplicateList> {
+    head.only(&["after", "limit", "verdict"])?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
+    let after = decode_page_token(app, head).await?.map(Bytes::from);
+    let least = match head.parameter("verdict") {
         None | Some("review") => Verdict::Review,
         Some("same") => Verdict::Same,
         Some(_) => return Err(ApiError::bad_request("verdict must be same or review")),
     };
-    let mut disclosure =
-        begin_list(app, asked, app.gateway.facility("patients"), OPERATION).await?;
+    let mut disclosure = begin_list(app, head, app.gateway.facility("patients"), OPERATION).await?;
     let is_complete = duplicates::is_complete(&app.gateway).await?;
     let thresholds = app.gateway.limits.matching;
-    let mut finder = DuplicateFinder::new(&app.gateway, &asked.caller, thresholds).await?;
+    let mut finder = DuplicateFinder::new(&app.gateway, &head.caller, thresholds).await?;
     let (pairs, next) = finder.page(after, limit, least).await?;
     let snapshot = RenewedSnapshot::begin(&app.gateway.runtime).await?;
     let mut visible = Vec::new();
@@ -68,7 +67,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<DuplicateList> {
     Ok(DuplicateList {
         duplicates: disclosure.release(visible).await?.into_inner(),
         thresholds: Thresholds { same: bits(thresholds.same), review: bits(thresholds.review) },
-        next: next_page(app, asked, next).await?,
+        next: next_page(app, head, next).await?,
         complete: is_complete,
     })
 }
@@ -104,37 +103,36 @@ fn bits(hundredths: i32) -> f64 {
 /// `POST /api/v1/patients/duplicates/join`; `{"patient": "A", "retired": "B"}`: merges B into A.
 pub(crate) async fn post_join(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(join(&app, &asked, body)).await)
+    finish_write(Box::pin(join(&app, &head, body)).await)
 }
 
-async fn join(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<(Merged, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
-    join_posted(app, asked, &posted, posted.text("patient")?, true).await
+async fn join(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<(Merged, bool)> {
+    let posted = read_write_body(app, head, body).await?;
+    join_posted(app, head, &posted, posted.text("patient")?, true).await
 }
 
 /// `POST /api/v1/patients/duplicates/refuse`; `{"patient": "A", "other": "B"}`: records that A and
 /// B are different people.
 pub(crate) async fn post_refuse(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(refuse(&app, &asked, body)).await)
+    finish_write(Box::pin(refuse(&app, &head, body)).await)
 }
 
-async fn refuse(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<(ToldApart, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
-    let patient =
-        patient_lookup::patient(app, asked, posted.text("patient")?, "tell-apart").await?;
+async fn refuse(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<(ToldApart, bool)> {
+    let posted = read_write_body(app, head, body).await?;
+    let patient = patient_lookup::patient(app, head, posted.text("patient")?, "tell-apart").await?;
     let other =
-        patient_lookup::visible_patient(app, asked, posted.text("other")?, "tell-apart").await?;
+        patient_lookup::visible_patient(app, head, posted.text("other")?, "tell-apart").await?;
     let (one, two) = (patient.key().to_owned(), other.key().to_owned());
     let answer = ToldApart { patient: one, other: two, refused: true };
     let wanted = Command::TellApart { other: other.clone() };
-    let answered = command::<Patient>(&app.gateway, asked, &posted, patient, wanted).await?;
-    audit(app, asked, other, "tell-apart").await?;
-    Ok((answer, answered.is_repeat))
+    let result = command::<Patient>(&app.gateway, head, &posted, patient, wanted).await?;
+    audit(app, head, other, "tell-apart").await?;
+    Ok((answer, result.is_repeat))
 }

@@ -21,21 +21,21 @@ use schema_types::time::{MICROS_PER_SECOND, Timestamp};
 use super::unusual::encode_query_value;
 
 /// `GET /api/v1/audit/emergencies`.
-pub(crate) async fn get_emergencies(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(list(&app, &asked)).await)
+pub(crate) async fn get_emergencies(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(list(&app, &head)).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<EmergencyList> {
-    asked.only(&["after", "limit"])?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<EmergencyList> {
+    head.only(&["after", "limit"])?;
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("audit"), "audit-emergencies").await?;
+    admit(app, head, gateway.facility("audit"), "audit-emergencies").await?;
     let complete =
         gateway.runtime.update_access_statistics(&east(gateway), None, ANOMALY_RECORDS_MAX).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let claims = awaiting_review(&*snapshot, &gateway.tenant).await?;
     let emergencies = claims.iter().map(emergency_to_api).collect();
     let name = |one: &Emergency| format!("{} {}", one.at.as_str(), one.id);
-    let (emergencies, next) = page_of(app, asked, emergencies, name).await?;
+    let (emergencies, next) = page_of(app, head, emergencies, name).await?;
     Ok(EmergencyList { emergencies, next, complete })
 }
 

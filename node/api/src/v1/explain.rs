@@ -26,23 +26,23 @@ use super::past::{self, Instants};
 pub(crate) async fn get_explain(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(explain(&app, &asked, &id)).await)
+    finish(Box::pin(explain(&app, &head, &id)).await)
 }
 
-async fn explain(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Explanations> {
-    asked.only(&["model", "as-of", "known-at"])?;
-    let Instants { as_of, known_at } = Instants::of(asked)?;
-    let model = asked.parameter("model").map(model).transpose()?;
-    let patient = patient_lookup::patient(app, asked, id, "explain").await?;
+async fn explain(app: &App, head: &RequestHead, id: &str) -> ApiResult<Explanations> {
+    head.only(&["model", "as-of", "known-at"])?;
+    let Instants { as_of, known_at } = Instants::of(head)?;
+    let model = head.parameter("model").map(model).transpose()?;
+    let patient = patient_lookup::patient(app, head, id, "explain").await?;
     let question = || Read::Explain { model, as_of };
     let gateway = &app.gateway;
     let command = Command::Read(question());
-    let mut reply = gateway.ask::<Patient>(&asked.caller, patient.clone(), command).await?;
+    let mut reply = gateway.ask::<Patient>(&head.caller, patient.clone(), command).await?;
     if known_at.is_some() {
-        let state = past::state(gateway, &asked.caller, &patient, known_at).await?;
-        reply = past::ask(app, asked, &patient, &state, question())?;
+        let state = past::state(gateway, &head.caller, &patient, known_at).await?;
+        reply = past::ask(app, head, &patient, &state, question())?;
     }
     let Reply::Explained(explanations) = reply else { return unexpected() };
     let explanations = explanations.iter().map(|one| explanation_to_api(&patient, one)).collect();

@@ -24,14 +24,14 @@ use schema_types::ids::EntityKind;
 use schema_types::time::MICROS_PER_MINUTE;
 
 /// `GET /api/v1/facilities`.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<FacilityList> {
-    asked.only(&["after", "limit"])?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<FacilityList> {
+    head.only(&["after", "limit"])?;
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("facilities"), "list-facilities").await?;
+    admit(app, head, gateway.facility("facilities"), "list-facilities").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let mut keys = Vec::new();
     let mut after = None;
@@ -47,21 +47,21 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<FacilityList> {
         }
     }
     keys.sort();
-    let (facilities, next) = page_of(app, asked, keys, String::clone).await?;
+    let (facilities, next) = page_of(app, head, keys, String::clone).await?;
     Ok(FacilityList { facilities, next })
 }
 
 /// Sends a read to a facility, and completes the reply from its journal where necessary.
 pub(super) async fn ask(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     read: Read,
 ) -> Result<Reply, ApiError> {
     let facility = app.gateway.facility(id);
-    check_purpose(app, asked, facility.clone(), "facility").await?;
+    check_purpose(app, head, facility.clone(), "facility").await?;
     let question = Command::Read(read.clone());
-    let reply = app.gateway.ask::<Facility>(&asked.caller, facility.clone(), question).await?;
+    let reply = app.gateway.ask::<Facility>(&head.caller, facility.clone(), question).await?;
     Ok(past_census::complete(&app.gateway, &facility, &read, reply).await?)
 }
 
@@ -69,15 +69,15 @@ pub(super) async fn ask(
 pub(crate) async fn get_census(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(census(&app, &asked, &id).await)
+    finish(census(&app, &head, &id).await)
 }
 
-async fn census(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::Census> {
-    asked.only(&["at"])?;
-    let at = time_parameter(asked, "at")?;
-    let reply = ask(app, asked, id, Read::Census { at }).await?;
+async fn census(app: &App, head: &RequestHead, id: &str) -> ApiResult<api::Census> {
+    head.only(&["at"])?;
+    let at = time_parameter(head, "at")?;
+    let reply = ask(app, head, id, Read::Census { at }).await?;
     let Reply::Census(Census { at, occupied }) = reply else { return unexpected() };
     Ok(api::Census { facility: id.to_owned(), at: at.map(instant), wards: occupied })
 }
@@ -86,21 +86,21 @@ async fn census(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::Cens
 pub(crate) async fn get_census_series(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(census_series(&app, &asked, &id).await)
+    finish(census_series(&app, &head, &id).await)
 }
 
-async fn census_series(app: &App, asked: &RequestHead, id: &str) -> ApiResult<CensusSeries> {
-    asked.only(&["from", "to", "step-minutes"])?;
-    let (from, to) = (time_parameter(asked, "from")?, time_parameter(asked, "to")?);
+async fn census_series(app: &App, head: &RequestHead, id: &str) -> ApiResult<CensusSeries> {
+    head.only(&["from", "to", "step-minutes"])?;
+    let (from, to) = (time_parameter(head, "from")?, time_parameter(head, "to")?);
     let (Some(from), Some(to)) = (from, to) else {
         return Err(ApiError::bad_request("from and to are required"));
     };
-    let step_minutes = asked.number("step-minutes")?.unwrap_or(60);
+    let step_minutes = head.number("step-minutes")?.unwrap_or(60);
     let step_micros = i64::try_from(step_minutes).unwrap_or(i64::MAX);
     let step_micros = step_micros.saturating_mul(MICROS_PER_MINUTE);
-    let reply = ask(app, asked, id, Read::CensusSeries { from, to, step_micros }).await?;
+    let reply = ask(app, head, id, Read::CensusSeries { from, to, step_micros }).await?;
     let Reply::CensusSeries(series) = reply else { return unexpected() };
     let hours = series
         .into_iter()
@@ -112,16 +112,16 @@ async fn census_series(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Ce
 pub(crate) async fn get_beds(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(beds(&app, &asked, &id).await)
+    finish(beds(&app, &head, &id).await)
 }
 
-async fn beds(app: &App, asked: &RequestHead, id: &str) -> ApiResult<api::BedBoard> {
-    asked.only(&[])?;
+async fn beds(app: &App, head: &RequestHead, id: &str) -> ApiResult<api::BedBoard> {
+    head.only(&[])?;
     let facility = app.gateway.facility(id);
-    check_purpose(app, asked, facility.clone(), "facility").await?;
-    let board = bed_board(&app.gateway, &asked.caller, "api", &facility).await?;
+    check_purpose(app, head, facility.clone(), "facility").await?;
+    let board = bed_board(&app.gateway, &head.caller, "api", &facility).await?;
     let (board, unnamed) = board.into_inner();
     Ok(bed_board_to_api(id, &board, &unnamed))
 }
@@ -210,21 +210,21 @@ const fn bed_status(status: BedStatus) -> &'static str {
 pub(crate) async fn post_beds(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(set_bed(&app, &asked, &id, body).await)
+    finish_write(set_bed(&app, &head, &id, body).await)
 }
 
 async fn set_bed(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<(BedSet, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let facility = app.gateway.facility(id);
-    check_purpose(app, asked, facility.clone(), "facility-bed-status").await?;
+    check_purpose(app, head, facility.clone(), "facility-bed-status").await?;
     let wanted = posted.text("status")?;
     let status = BED_STATUSES.iter().copied().find(|status| bed_status(*status) == wanted);
     let status = status.ok_or_else(|| {
@@ -246,6 +246,6 @@ async fn set_bed(
         at: instant(at),
     };
     let wanted = Command::SetBedStatus { bed, status, at };
-    let answered = command::<Facility>(&app.gateway, asked, &posted, facility, wanted).await?;
-    Ok((answer, answered.is_repeat))
+    let result = command::<Facility>(&app.gateway, head, &posted, facility, wanted).await?;
+    Ok((answer, result.is_repeat))
 }

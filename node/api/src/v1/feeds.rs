@@ -20,23 +20,23 @@ const OPERATION: &str = "feed-report";
 /// `POST /api/v1/feeds`. A caller who may send files may report on the feed that sends them.
 pub(crate) async fn post_report(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(report(&app, &asked, body)).await)
+    finish(Box::pin(report(&app, &head, body)).await)
 }
 
-async fn report(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<FeedReport> {
-    asked.only(&[])?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+async fn report(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<FeedReport> {
+    head.only(&[])?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let entity = gateway.directory("Bundle");
     let may = gateway.is_allowed(caller, AuditAction::Create, (&entity, OPERATION));
-    check_purpose_and(may, gateway, caller, (entity.clone(), OPERATION)).await?;
-    let report: FeedReport = serde_json::from_value(read_write_body(app, asked, body).await?.body)
+    check_purpose_and(may, gateway, caller, entity.clone(), OPERATION).await?;
+    let report: FeedReport = serde_json::from_value(read_write_body(app, head, body).await?.body)
         .map_err(|_| {
-            ApiError::bad_request("feed must be a string, and stalled must be a string or null")
-        })?;
-    audit_as(app, asked, entity, (AuditAction::Create, OPERATION)).await?;
+        ApiError::bad_request("feed must be a string, and stalled must be a string or null")
+    })?;
+    audit_as(app, head, entity, AuditAction::Create, OPERATION).await?;
     feed_health::report(gateway, &report.feed, report.stalled.as_deref()).await?;
     Ok(report)
 }

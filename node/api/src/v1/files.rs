@@ -30,8 +30,8 @@ const HEAD_BYTES: usize = 4_096;
 const SOURCE_BYTES_MAX: usize = 200;
 
 /// `POST /api/v1/files?source=NAME&format=FORMAT&name=FILE`.
-pub(crate) async fn post_file(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    match Box::pin(ingest_and_respond(&app, &asked, body)).await {
+pub(crate) async fn post_file(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    match Box::pin(ingest_and_respond(&app, &head, body)).await {
         Ok(answer) => answer,
         Err(error) => error.into_json(),
     }
@@ -39,13 +39,9 @@ pub(crate) async fn post_file(State(app): AppState, asked: RequestHead, body: Bo
 
 /// Ingests the file and responds with JSON, or with X12 acknowledgements if an X12 sender requests
 /// them.
-async fn ingest_and_respond(
-    app: &Arc<App>,
-    asked: &RequestHead,
-    body: Body,
-) -> ApiResult<Response> {
-    let (file, taken) = Box::pin(receive_and_ingest(app, asked, body)).await?;
-    let wanted = asked.header("accept").unwrap_or_default();
+async fn ingest_and_respond(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<Response> {
+    let (file, taken) = Box::pin(receive_and_ingest(app, head, body)).await?;
+    let wanted = head.header("accept").unwrap_or_default();
     if file.format != Format::X12 || !wanted.contains(Format::X12.media_type()) {
         return Ok(finish(taken));
     }
@@ -72,13 +68,13 @@ async fn ingest_and_respond(
 /// Receives and ingests the file. Returns the file and the result of ingestion.
 async fn receive_and_ingest(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> ApiResult<(InputFile, ApiResult<FileTaken>)> {
-    asked.only(&["source", "format", "name", "patient", "try", "table"])?;
-    let patient = patient(app, asked).await?;
+    head.only(&["source", "format", "name", "patient", "try", "table"])?;
+    let patient = patient(app, head).await?;
     let bytes_max = app.gateway.limits.body_bytes_max;
-    let received = match receive(app, &asked.headers, body, bytes_max).await {
+    let received = match receive(app, &head.headers, body, bytes_max).await {
         Ok(received) => received,
         Err(BodyError::TooLarge(_)) => {
             let reason = format!("the file is larger than {bytes_max} bytes: split it");
@@ -86,53 +82,53 @@ async fn receive_and_ingest(
         }
         Err(BodyError::Failed(error)) => return Err(error),
     };
-    let file = InputFile { patient, ..file(asked, received.bytes.clone())? };
-    if asked.parameter("try") == Some("true") {
-        let tried = (&file, asked.parameter("table"));
-        let taken = import::dry_run_file(&app.gateway, &asked.caller, tried).await;
+    let file = InputFile { patient, ..file(head, received.bytes.clone())? };
+    if head.parameter("try") == Some("true") {
+        let taken =
+            import::dry_run_file(&app.gateway, &head.caller, &file, head.parameter("table")).await;
         let taken = taken.map(|taken| file_result_to_api(&file, taken, true));
         return Ok((file, taken));
     }
-    let taken = import::ingest_file(&app.gateway, &asked.caller, &file).await;
+    let taken = import::ingest_file(&app.gateway, &head.caller, &file).await;
     let taken = taken.map(|taken| file_result_to_api(&file, taken, false));
     Ok((file, taken))
 }
 
-fn file(asked: &RequestHead, bytes: Bytes) -> Result<InputFile, ApiError> {
+fn file(request: &RequestHead, bytes: Bytes) -> Result<InputFile, ApiError> {
     let head = bytes.get(..HEAD_BYTES).unwrap_or(&bytes);
-    let stated = asked.parameter("format").or_else(|| asked.header("content-type"));
+    let stated = request.parameter("format").or_else(|| request.header("content-type"));
     let format =
         match stated.and_then(Format::named) {
             Some(format) => format,
-            None if asked.parameter("format").is_some() => {
+            None if request.parameter("format").is_some() => {
                 let names: Vec<&str> = Format::ALL.iter().map(|format| format.as_str()).collect();
                 let reason = format!("format must be one of {}", names.join(", "));
                 return Err(ApiError::bad_request(reason));
             }
-            None => Format::guess(asked.parameter("name").unwrap_or_default(), head).ok_or_else(
+            None => Format::guess(request.parameter("name").unwrap_or_default(), head).ok_or_else(
                 || ApiError::new(ErrorCode::FileFormat, "the file format could not be detected"),
             )?,
         };
-    let source = match asked.parameter("source") {
+    let source = match request.parameter("source") {
         Some(source) if source.len() > SOURCE_BYTES_MAX => {
             return Err(ApiError::bad_request("the source name is too long"));
         }
         Some(source) if !source.trim().is_empty() => source.trim().to_owned(),
-        Some(_) | None => format!("{}:{}", format.as_str(), asked.caller.principal),
+        Some(_) | None => format!("{}:{}", format.as_str(), request.caller.principal),
     };
     Ok(InputFile { format, source: SourceId::new(source), bytes, patient: None })
 }
 
 /// Resolves the `patient` parameter, which specifies the subject of the file: either `system|value`
 /// as in a FHIR search, or any reference to an existing patient.
-async fn patient(app: &Arc<App>, asked: &RequestHead) -> Result<Option<Person>, ApiError> {
-    let Some(named) = asked.parameter("patient").filter(|named| !named.trim().is_empty()) else {
+async fn patient(app: &Arc<App>, head: &RequestHead) -> Result<Option<Person>, ApiError> {
+    let Some(named) = head.parameter("patient").filter(|named| !named.trim().is_empty()) else {
         return Ok(None);
     };
     if let Some(person) = parse_identifier_token(named) {
         return Ok(Some(person));
     }
-    let patient = patient_lookup::patient(app, asked, named, "file").await?;
+    let patient = patient_lookup::patient(app, head, named, "file").await?;
     let snapshot = app.gateway.runtime.snapshot().await?;
     let known = load::load::<Patient>(&*snapshot, &patient).await?.state.demographics;
     let Some(identifier) = known.identifiers.first() else {
@@ -165,9 +161,9 @@ pub(super) fn file_from_quarantine(target: &str, bytes: Bytes) -> Result<InputFi
     Ok(InputFile { format, source: SourceId::new(parameter("source")), bytes, patient })
 }
 
-fn file_result_to_api(file: &InputFile, taken: IngestedFile, is_trial: bool) -> FileTaken {
-    let duplicate = taken.is_duplicate();
-    let resources = taken.resources.into_iter().map(|one| FileResource {
+fn file_result_to_api(file: &InputFile, ingested: IngestedFile, is_trial: bool) -> FileTaken {
+    let duplicate = ingested.is_duplicate();
+    let resources = ingested.resources.into_iter().map(|one| FileResource {
         resource: one.reference,
         place: one.place,
         change: match one.change {
@@ -178,7 +174,7 @@ fn file_result_to_api(file: &InputFile, taken: IngestedFile, is_trial: bool) -> 
         .to_owned(),
         content: is_trial.then(|| one.body.into_exposed()),
     });
-    let left_out = taken.left.into_iter().map(|left| Finding {
+    let left_out = ingested.left.into_iter().map(|left| Finding {
         code: left.code.as_str().to_owned(),
         location: left.place,
         reason: left.reason,
@@ -188,7 +184,7 @@ fn file_result_to_api(file: &InputFile, taken: IngestedFile, is_trial: bool) -> 
         source: file.source.as_str().to_owned(),
         resources: resources.collect(),
         left_out: left_out.collect(),
-        quarantined: taken.quarantined.iter().map(u64::to_string).collect(),
+        quarantined: ingested.quarantined.iter().map(u64::to_string).collect(),
         duplicate,
     }
 }

@@ -26,23 +26,23 @@ const HISTORY_HOURS: usize = 24;
 pub(crate) async fn get_forecast(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(build_forecast(&app, &asked, &id).await)
+    finish(build_forecast(&app, &head, &id).await)
 }
 
-async fn build_forecast(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Forecast> {
-    asked.only(&["ward"])?;
-    let ward = asked.parameter("ward").filter(|ward| !ward.is_empty());
+async fn build_forecast(app: &App, head: &RequestHead, id: &str) -> ApiResult<Forecast> {
+    head.only(&["ward"])?;
+    let ward = head.parameter("ward").filter(|ward| !ward.is_empty());
     let now = app.gateway.runtime.now();
     let hours = i64::try_from(HOURS_NEEDED - 1).unwrap_or(i64::MAX);
     let from = now.plus_micros(-hours * MICROS_PER_HOUR);
     let read = Read::CensusSeries { from, to: now, step_micros: MICROS_PER_HOUR };
-    let Reply::CensusSeries(census) = ask(app, asked, id, read).await? else {
+    let Reply::CensusSeries(census) = ask(app, head, id, read).await? else {
         return unexpected();
     };
     let facility = app.gateway.facility(id);
-    let board = board_for_counts(&app.gateway, &asked.caller, &facility).await?;
+    let board = board_for_counts(&app.gateway, &head.caller, &facility).await?;
     let beds = board.beds.iter().filter(|(key, entry)| {
         let is_closed = entry.occupancy == Occupancy::Free(BedStatus::Closed);
         !is_closed && ward.is_none_or(|ward| key.ward == ward)

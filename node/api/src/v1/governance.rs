@@ -34,21 +34,21 @@ fn cluster(app: &App) -> Result<&Arc<dyn ClusterOperations>, ApiError> {
 }
 
 /// `GET /api/v1/policies`.
-pub(crate) async fn get_policies(State(app): AppState, asked: RequestHead) -> Response {
-    finish(policies(&app, &asked).await)
+pub(crate) async fn get_policies(State(app): AppState, head: RequestHead) -> Response {
+    finish(policies(&app, &head).await)
 }
 
-async fn policies(app: &App, asked: &RequestHead) -> ApiResult<PolicyList> {
-    asked.only(&["after", "limit"])?;
-    let shown = |policy: StoredPolicy| Policy {
+async fn policies(app: &App, head: &RequestHead) -> ApiResult<PolicyList> {
+    head.only(&["after", "limit"])?;
+    let to_api = |policy: StoredPolicy| Policy {
         sha256: MessageDigest::of(policy.text.as_bytes()).to_hex(),
         withdrawn: policy.text.is_empty(),
         name: policy.name,
         version: policy.version,
         text: policy.text,
     };
-    let policies = cluster(app)?.policies().into_iter().map(shown).collect();
-    let (policies, next) = page_of(app, asked, policies, |one| one.name.clone()).await?;
+    let policies = cluster(app)?.policies().into_iter().map(to_api).collect();
+    let (policies, next) = page_of(app, head, policies, |one| one.name.clone()).await?;
     Ok(PolicyList { policies, next })
 }
 
@@ -56,25 +56,20 @@ async fn policies(app: &App, asked: &RequestHead) -> ApiResult<PolicyList> {
 pub(crate) async fn post_policy(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(put_policy(&app, &asked, name, body)).await)
+    finish(Box::pin(put_policy(&app, &head, name, body)).await)
 }
 
-async fn put_policy(app: &Arc<App>, asked: &RequestHead, name: String, body: Body) -> ApiResult {
-    let posted = read_write_body(app, asked, body).await?;
+async fn put_policy(app: &Arc<App>, head: &RequestHead, name: String, body: Body) -> ApiResult {
+    let posted = read_write_body(app, head, body).await?;
     let text = posted.text("text")?.to_owned();
     let cluster = cluster(app)?;
-    check(app, asked, &cluster.policies(), &name, &text)?;
+    check(app, head, &cluster.policies(), &name, &text)?;
     let operation = format!("put-policy {name:.64}");
-    audit_as(
-        app,
-        asked,
-        app.gateway.facility(POLICIES_AUDIT_KEY),
-        (AuditAction::Execute, &operation),
-    )
-    .await?;
+    audit_as(app, head, app.gateway.facility(POLICIES_AUDIT_KEY), AuditAction::Execute, &operation)
+        .await?;
     cluster.operate(ClusterOperation::PutPolicy { name, text }).await
 }
 
@@ -83,22 +78,22 @@ async fn put_policy(app: &Arc<App>, asked: &RequestHead, name: String, body: Bod
 pub(crate) async fn post_trial(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(try_policy(&app, &asked, name, body)).await)
+    finish(Box::pin(try_policy(&app, &head, name, body)).await)
 }
 
 async fn try_policy(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: String,
     body: Body,
 ) -> ApiResult<PolicyTrial> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let text = posted.text("text")?;
     let desk = app.gateway.facility(POLICIES_AUDIT_KEY);
-    audit_as(app, asked, desk, (AuditAction::Read, &format!("try-policy {name:.64}"))).await?;
+    audit_as(app, head, desk, AuditAction::Read, &format!("try-policy {name:.64}")).await?;
     let roles = app.gateway.security.as_ref().map(|security| security.known_roles());
     let unreadable = |PolicyError { line, column, text }| PolicyTrial {
         ok: false,
@@ -113,16 +108,16 @@ async fn try_policy(
         Ok(found) => found,
         Err(error) => return Ok(unreadable(error)),
     };
-    let shown = |PolicyWarning { line, column, text, is_wrong }| PolicyFinding {
+    let to_api = |PolicyWarning { line, column, text, is_wrong }| PolicyFinding {
         line,
         column,
         text,
         wrong: is_wrong,
     };
-    let mut findings: Vec<PolicyFinding> = found.into_iter().map(shown).collect();
+    let mut findings: Vec<PolicyFinding> = found.into_iter().map(to_api).collect();
     let kept = app.status.cluster.as_ref().map(|cluster| cluster.policies()).unwrap_or_default();
     if !findings.iter().any(|one| one.wrong)
-        && let Err(error) = check(app, asked, &kept, &name, text)
+        && let Err(error) = check(app, head, &kept, &name, text)
     {
         findings.push(PolicyFinding { line: 0, column: 0, text: error.message, wrong: true });
     }
@@ -133,7 +128,7 @@ async fn try_policy(
 /// change them.
 fn check(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     kept: &[StoredPolicy],
     name: &str,
     text: &str,
@@ -147,13 +142,13 @@ fn check(
     let others = kept.iter().filter(|policy| policy.name != name);
     let after = concat_policies(others.map(|policy| policy.text.as_str()).chain([text]));
     // If no stored policy remains, the policies in each node's own configuration apply again.
-    let (Some(after), Authority::Granted(grant)) = (after, &asked.caller.authority) else {
+    let (Some(after), Authority::Granted(grant)) = (after, &head.caller.authority) else {
         return Ok(());
     };
     let ask = AuthorizationRequest {
-        principal: &asked.caller.principal,
+        principal: &head.caller.principal,
         grant,
-        purpose: &asked.caller.purpose,
+        purpose: &head.caller.purpose,
         action: AuditAction::Execute,
         operation: POLICIES_AUDIT_KEY,
         entity: &app.gateway.facility(POLICIES_AUDIT_KEY),
@@ -169,14 +164,14 @@ fn check(
 }
 
 /// `GET /api/v1/tenants`.
-pub(crate) async fn get_tenants(State(app): AppState, asked: RequestHead) -> Response {
-    finish(tenants(&app, &asked).await)
+pub(crate) async fn get_tenants(State(app): AppState, head: RequestHead) -> Response {
+    finish(tenants(&app, &head).await)
 }
 
-async fn tenants(app: &App, asked: &RequestHead) -> ApiResult<TenantList<Value>> {
-    asked.only(&["after", "limit"])?;
+async fn tenants(app: &App, head: &RequestHead) -> ApiResult<TenantList<Value>> {
+    head.only(&["after", "limit"])?;
     let name = |one: &Value| one["tenant"].as_str().unwrap_or_default().to_owned();
-    let (tenants, next) = page_of(app, asked, cluster(app)?.tenants(), name).await?;
+    let (tenants, next) = page_of(app, head, cluster(app)?.tenants(), name).await?;
     Ok(TenantList { tenants, next })
 }
 
@@ -184,14 +179,14 @@ async fn tenants(app: &App, asked: &RequestHead) -> ApiResult<TenantList<Value>>
 pub(crate) async fn post_tenant(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(put_tenant(&app, &asked, name, body)).await)
+    finish(Box::pin(put_tenant(&app, &head, name, body)).await)
 }
 
-async fn put_tenant(app: &Arc<App>, asked: &RequestHead, name: String, body: Body) -> ApiResult {
-    let posted: WriteBody = read_write_body(app, asked, body).await?;
+async fn put_tenant(app: &Arc<App>, head: &RequestHead, name: String, body: Body) -> ApiResult {
+    let posted: WriteBody = read_write_body(app, head, body).await?;
     let standing = posted.text("standing")?.to_owned();
     let cluster = cluster(app)?;
     if name == app.gateway.tenant.as_str() && standing != "active" {
@@ -201,6 +196,6 @@ async fn put_tenant(app: &Arc<App>, asked: &RequestHead, name: String, body: Bod
     }
     let operation = format!("put-tenant {standing:.16} {name:.64}");
     let desk = app.gateway.facility("tenants");
-    audit_as(app, asked, desk, (AuditAction::Execute, &operation)).await?;
+    audit_as(app, head, desk, AuditAction::Execute, &operation).await?;
     cluster.operate(ClusterOperation::PutTenant { name, standing }).await
 }

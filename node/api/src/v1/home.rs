@@ -33,17 +33,17 @@ use super::conversions::number;
 pub(crate) async fn get_home(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(home(&app, &asked, &id)).await)
+    finish(Box::pin(home(&app, &head, &id)).await)
 }
 
-async fn home(app: &App, asked: &RequestHead, id: &str) -> ApiResult<HomeMonitoring> {
-    asked.only(&[])?;
-    let patient = patient_lookup::patient(app, asked, id, "home-monitoring").await?;
+async fn home(app: &App, head: &RequestHead, id: &str) -> ApiResult<HomeMonitoring> {
+    head.only(&[])?;
+    let patient = patient_lookup::patient(app, head, id, "home-monitoring").await?;
     let gateway = &app.gateway;
     let read = Command::Read(Read::State);
-    let reply = gateway.ask::<Patient>(&asked.caller, patient.clone(), read).await?;
+    let reply = gateway.ask::<Patient>(&head.caller, patient.clone(), read).await?;
     let Reply::State(state) = reply else { return unexpected() };
     Ok(home_monitoring_to_api(patient.key(), &state, gateway.runtime.now()))
 }

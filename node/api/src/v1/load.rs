@@ -176,11 +176,11 @@ mod tests {
 
     #[test]
     fn numbers_are_rounded_to_significant_digits() {
-        let shown = [0, 17, 1_500, 60_000].map(|number| thousandths(number).to_string());
-        assert_eq!(shown, ["0", "0.017", "1.5", "60"]);
-        let shown =
+        let rendered = [0, 17, 1_500, 60_000].map(|number| thousandths(number).to_string());
+        assert_eq!(rendered, ["0", "0.017", "1.5", "60"]);
+        let rendered =
             [0, 87, 1_936, 14_400, 2_345_678].map(|micros| milliseconds(micros).to_string());
-        assert_eq!(shown, ["0", "0.087", "1.9", "14", "2300"]);
+        assert_eq!(rendered, ["0", "0.087", "1.9", "14", "2300"]);
     }
 
     #[test]

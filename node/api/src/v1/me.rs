@@ -29,18 +29,18 @@ const PURPOSES: [&str; 6] = ["TREAT", "HOPERAT", "HPAYMT", "HSYSADMIN", "HRESCH"
 const HISTORY: &str = "history";
 
 /// `GET /api/v1/me`. The response describes only the caller, and is not audited.
-pub(crate) async fn get_me(State(app): AppState, asked: RequestHead) -> Response {
-    finish(me(&app, &asked))
+pub(crate) async fn get_me(State(app): AppState, head: RequestHead) -> Response {
+    finish(me(&app, &head))
 }
 
-fn me(app: &App, asked: &RequestHead) -> ApiResult<api::Me> {
-    asked.only(&[])?;
-    let name = asked.caller.principal.as_str().to_owned();
-    let shown = |seconds: u64| {
+fn me(app: &App, head: &RequestHead) -> ApiResult<api::Me> {
+    head.only(&[])?;
+    let name = head.caller.principal.as_str().to_owned();
+    let format_time = |seconds: u64| {
         let seconds = i64::try_from(seconds).ok().filter(|_| seconds < u64::MAX)?;
         Some(node_gateway::json::instant(Timestamp::from_unix_seconds(seconds)))
     };
-    let Some(identity) = &asked.identity else {
+    let Some(identity) = &head.identity else {
         return Ok(api::Me {
             name,
             roles: Vec::new(),
@@ -58,8 +58,8 @@ fn me(app: &App, asked: &RequestHead) -> ApiResult<api::Me> {
         facilities: identity.grant.facilities.clone(),
         emergency: identity.grant.is_emergency,
         has_password: known.is_some(),
-        idle_until: shown(identity.expires_at),
-        ends_at: shown(identity.ends_at),
+        idle_until: format_time(identity.expires_at),
+        ends_at: format_time(identity.ends_at),
     })
 }
 
@@ -86,16 +86,16 @@ pub(super) fn may_read_for_any_purpose(gateway: &Gateway, caller: &Caller, desk:
 }
 
 /// `GET /api/v1/me/purposes`.
-pub(crate) async fn get_purposes(State(app): AppState, asked: RequestHead) -> Response {
-    finish(purposes(&app, &asked))
+pub(crate) async fn get_purposes(State(app): AppState, head: RequestHead) -> Response {
+    finish(purposes(&app, &head))
 }
 
-fn purposes(app: &App, asked: &RequestHead) -> ApiResult<api::MyPurposes> {
-    asked.only(&[])?;
+fn purposes(app: &App, head: &RequestHead) -> ApiResult<api::MyPurposes> {
+    head.only(&[])?;
     let of = |purpose: &str| {
         let allowed =
-            desks().filter(|desk| may_read_for_purpose(&app.gateway, &asked.caller, purpose, desk));
-        let caller = Caller { purpose: purpose.to_owned(), ..asked.caller.clone() };
+            desks().filter(|desk| may_read_for_purpose(&app.gateway, &head.caller, purpose, desk));
+        let caller = Caller { purpose: purpose.to_owned(), ..head.caller.clone() };
         let query = (&app.gateway.facility("query"), "query");
         let may_see_all = app.gateway.is_allowed(&caller, AuditAction::Read, query);
         let desks = allowed.chain(may_see_all.then_some(HISTORY)).map(str::to_owned).collect();
@@ -108,81 +108,71 @@ fn purposes(app: &App, asked: &RequestHead) -> ApiResult<api::MyPurposes> {
 /// Re-authenticates the caller with the password and a one-time code. A session is not sufficient.
 async fn reauthenticate(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     what: &str,
     password: String,
     code: String,
 ) -> Result<Account, ApiError> {
-    let (security, name) = (Arc::clone(security(app)?), asked.caller.principal.clone());
+    let (security, name) = (Arc::clone(security(app)?), head.caller.principal.clone());
     let check = move || security.verify_credentials(name.as_str(), &password, &code);
     let checked = app.gateway.offload.run(check).await;
     let checked = checked.map_err(|_| ApiError::overloaded("logins", 1_000))?;
-    record_session(
-        app,
-        asked,
-        asked.caller.principal.as_str(),
-        what,
-        checked.map_err(ApiError::from),
-    )
-    .await
+    record_session(app, head, head.caller.principal.as_str(), what, checked.map_err(ApiError::from))
+        .await
 }
 
 /// `POST /api/v1/me/password`.
-pub(crate) async fn post_password(
-    State(app): AppState,
-    asked: RequestHead,
-    body: Body,
-) -> Response {
-    finish(Box::pin(change_password(&app, &asked, body)).await)
+pub(crate) async fn post_password(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(change_password(&app, &head, body)).await)
 }
 
 async fn change_password(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> ApiResult<api::AccountChanged> {
-    let api::PasswordRequest { password, code, new } = read(app, asked, body).await?;
-    let account = reauthenticate(app, asked, "change-password", password, code).await?;
+    let api::PasswordRequest { password, code, new } = read(app, head, body).await?;
+    let account = reauthenticate(app, head, "change-password", password, code).await?;
     let (security, name) = (Arc::clone(security(app)?), account.name.clone());
     let rights = account.rights.clone();
-    let made = move || security.new_account(&name, &new, rights);
-    let made = app.gateway.offload.run(made).await;
-    let made = made.map_err(|_| ApiError::overloaded("logins", 1_000))?;
-    let password = made.map_err(ApiError::bad_request)?.password;
+    let created = move || security.new_account(&name, &new, rights);
+    let created = app.gateway.offload.run(created).await;
+    let created = created.map_err(|_| ApiError::overloaded("logins", 1_000))?;
+    let password = created.map_err(ApiError::bad_request)?.password;
     put(app, &Account { password, ..account.clone() }).await?;
     Ok(api::AccountChanged { name: account.name, otpauth: None })
 }
 
 /// `POST /api/v1/me/second-factor`.
-pub(crate) async fn post_factor(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(change_factor(&app, &asked, body)).await)
+pub(crate) async fn post_factor(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(change_factor(&app, &head, body)).await)
 }
 
 async fn change_factor(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> ApiResult<api::AccountChanged> {
-    let api::FactorRequest { password, code } = read(app, asked, body).await?;
-    let account = reauthenticate(app, asked, "change-second-factor", password, code).await?;
+    let api::FactorRequest { password, code } = read(app, head, body).await?;
+    let account = reauthenticate(app, head, "change-second-factor", password, code).await?;
     let account = security(app)?.with_new_codes(account);
     put(app, &account).await?;
     Ok(api::AccountChanged { otpauth: otpauth(&account), name: account.name })
 }
 
 /// `POST /api/v1/me/leave`: ends the caller's session on all nodes.
-pub(crate) async fn post_leave(State(app): AppState, asked: RequestHead) -> Response {
-    finish(Box::pin(leave(&app, &asked)).await)
+pub(crate) async fn post_leave(State(app): AppState, head: RequestHead) -> Response {
+    finish(Box::pin(leave(&app, &head)).await)
 }
 
-async fn leave(app: &App, asked: &RequestHead) -> ApiResult<api::AccountChanged> {
+async fn leave(app: &App, head: &RequestHead) -> ApiResult<api::AccountChanged> {
     let security = security(app)?;
-    record_session(app, asked, asked.caller.principal.as_str(), "leave", Ok(())).await?;
-    if let Some(identity) = &asked.identity {
+    record_session(app, head, head.caller.principal.as_str(), "leave", Ok(())).await?;
+    if let Some(identity) = &head.identity {
         security.leave(identity);
         let session = Some(authorizations::digest(&identity.session));
         let name = identity.principal.as_str();
         authorizations::remove(&app.gateway, name, |one| one.session == session).await?;
     }
-    Ok(api::AccountChanged { name: asked.caller.principal.as_str().to_owned(), otpauth: None })
+    Ok(api::AccountChanged { name: head.caller.principal.as_str().to_owned(), otpauth: None })
 }

@@ -28,31 +28,31 @@ const OPERATION: &str = "show-message";
 pub(crate) async fn get_original(
     State(app): State<Arc<App>>,
     Path((id, digest)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(original(&app, &asked, &id, &digest)).await)
+    finish(Box::pin(original(&app, &head, &id, &digest)).await)
 }
 
 async fn original(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     digest: &str,
 ) -> ApiResult<OriginalMessage> {
-    asked.only(&[])?;
+    head.only(&[])?;
     let bytes = hex::decode(digest).ok().and_then(|bytes| <[u8; 32]>::try_from(bytes).ok());
     let wrong =
         || ApiError::bad_request("the message digest must be a SHA-256 hash in hexadecimal");
     let digest = MessageDigest(bytes.ok_or_else(wrong)?);
-    let patient = patient_lookup::patient(app, asked, id, OPERATION).await?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+    let patient = patient_lookup::patient(app, head, id, OPERATION).await?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
     // The patient entity authorises and audits the read.
     let read = Command::Read(Read::State);
     gateway.ask::<Patient>(caller, patient.clone(), read).await?;
     if gateway.withheld(caller, &patient).await? != Withheld::default() {
         let reason = "the message may contain data that is withheld from you";
         let error = ApiError::new(ErrorCode::AccessDenied, reason);
-        return Err(audit_denial(app, asked, patient, OPERATION, error).await);
+        return Err(audit_denial(app, head, patient, OPERATION, error).await);
     }
     let snapshot = gateway.runtime.snapshot().await?;
     let content = read_archived_message(&*snapshot, &patient, digest).await?;
@@ -61,7 +61,7 @@ async fn original(
     else {
         let reason = "no such message is stored for this patient alone";
         let error = ApiError::new(ErrorCode::FhirNotFound, reason);
-        return Err(audit_denial(app, asked, patient, OPERATION, error).await);
+        return Err(audit_denial(app, head, patient, OPERATION, error).await);
     };
     Ok(OriginalMessage {
         patient: patient.key().to_owned(),

@@ -28,21 +28,21 @@ const LISTED_MESSAGES_MAX: usize = 20;
 
 /// Handles the list request. `limit` is the number of records to examine; the entire journal of
 /// each is read.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(list(&app, &asked)).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(list(&app, &head)).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<OverlayList> {
-    asked.only(&["patient", "after", "limit"])?;
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let after = decode_page_token(app, asked).await?.map(Bytes::from);
-    if let Some(name) = asked.parameter("patient") {
-        let (_, permit) = named_record(app, asked, name, OPERATION).await?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<OverlayList> {
+    head.only(&["patient", "after", "limit"])?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
+    let after = decode_page_token(app, head).await?.map(Bytes::from);
+    if let Some(name) = head.parameter("patient") {
+        let (_, permit) = named_record(app, head, name, OPERATION).await?;
         let found = overlay(app, &permit, MESSAGES_MAX).await?;
         return Ok(OverlayList { overlays: found.into_iter().collect(), next: None });
     }
     let gateway = &app.gateway;
-    let mut disclosure = begin_list(app, asked, gateway.facility("patients"), OPERATION).await?;
+    let mut disclosure = begin_list(app, head, gateway.facility("patients"), OPERATION).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let page =
         query::entities_of_kind(&*snapshot, &gateway.tenant, EntityKind::Patient, after, limit)
@@ -59,7 +59,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<OverlayList> {
         }
     }
     let overlays = disclosure.release(overlays).await?.into_inner();
-    Ok(OverlayList { overlays, next: next_page(app, asked, page.next).await? })
+    Ok(OverlayList { overlays, next: next_page(app, head, page.next).await? })
 }
 
 async fn overlay(

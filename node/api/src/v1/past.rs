@@ -30,10 +30,10 @@ pub(crate) struct Instants {
 
 impl Instants {
     /// Parses the `as-of` and `known-at` query parameters.
-    pub(crate) fn of(asked: &RequestHead) -> Result<Self, ApiError> {
+    pub(crate) fn of(head: &RequestHead) -> Result<Self, ApiError> {
         Ok(Self {
-            as_of: time_parameter(asked, "as-of")?,
-            known_at: time_parameter(asked, "known-at")?,
+            as_of: time_parameter(head, "as-of")?,
+            known_at: time_parameter(head, "known-at")?,
         })
     }
 }
@@ -85,7 +85,7 @@ async fn replay(
 /// Evaluates a read against a state, with the same logic as the entity.
 pub(crate) fn ask(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     patient: &EntityId,
     state: &PatientState,
     read: Read,
@@ -96,8 +96,8 @@ pub(crate) fn ask(
         now: app.gateway.runtime.now(),
         source: &source,
         command_id: &command_id,
-        principal: &asked.caller.principal,
-        purpose: &asked.caller.purpose,
+        principal: &head.caller.principal,
+        purpose: &head.caller.purpose,
         message: None,
         sequence: 0,
     };

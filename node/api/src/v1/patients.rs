@@ -37,18 +37,18 @@ use schema_types::quantity::Quantity;
 use crate::erasure::Copies;
 
 /// `GET /api/v1/patients`.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<PatientList> {
-    asked.only(&["after", "limit"])?;
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let mut after = decode_page_token(app, asked).await?.map(Bytes::from);
+async fn list(app: &App, head: &RequestHead) -> ApiResult<PatientList> {
+    head.only(&["after", "limit"])?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
+    let mut after = decode_page_token(app, head).await?.map(Bytes::from);
     let gateway = &app.gateway;
     let desk = (gateway.facility("patients"), "list-patients");
-    check_purpose(app, asked, desk.0.clone(), desk.1).await?;
-    let mut disclosure = Disclosure::new(gateway, &asked.caller, desk);
+    check_purpose(app, head, desk.0.clone(), desk.1).await?;
+    let mut disclosure = Disclosure::new(gateway, &head.caller, desk);
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let (mut patients, mut looked_at) = (Vec::new(), 0);
     loop {
@@ -67,7 +67,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<PatientList> {
             break;
         }
     }
-    let list = PatientList { patients, next: next_page(app, asked, after).await? };
+    let list = PatientList { patients, next: next_page(app, head, after).await? };
     Ok(disclosure.release(list).await?.into_inner())
 }
 
@@ -75,57 +75,57 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<PatientList> {
 pub(crate) async fn post_merge(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(join(&app, &asked, &id, body, true)).await)
+    finish_write(Box::pin(join(&app, &head, &id, body, true)).await)
 }
 
 /// `POST /api/v1/patients/{id}/unmerge`.
 pub(crate) async fn post_unmerge(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(join(&app, &asked, &id, body, false)).await)
+    finish_write(Box::pin(join(&app, &head, &id, body, false)).await)
 }
 
 async fn join(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
     joins: bool,
 ) -> ApiResult<(Merged, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
-    join_posted(app, asked, &posted, id, joins).await
+    let posted = read_write_body(app, head, body).await?;
+    join_posted(app, head, &posted, id, joins).await
 }
 
 /// `POST /api/v1/patients/{id}/erase`: destroys the encryption key of the record (KEY-1).
 pub(crate) async fn post_erase(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(erase(&app, &asked, &id, body)).await)
+    finish_write(Box::pin(erase(&app, &head, &id, body)).await)
 }
 
 async fn erase(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<(Erased, bool)> {
-    let posted = read_write_body(app, asked, body).await?;
-    let patient = patient_lookup::patient(app, asked, id, ERASE).await?;
+    let posted = read_write_body(app, head, body).await?;
+    let patient = patient_lookup::patient(app, head, id, ERASE).await?;
     let gateway = &app.gateway;
     Box::pin(node_files::images::refile_patient_images(gateway, &patient)).await?;
     let wanted = (patient.clone(), Command::Erase);
-    let copies = Copies::find(gateway, &asked.caller, &patient).boxed().await?;
-    let answered = match command::<Patient>(gateway, asked, &posted, wanted.0, wanted.1).await {
-        Ok(answered) => answered,
+    let copies = Copies::find(gateway, &head.caller, &patient).boxed().await?;
+    let result = match command::<Patient>(gateway, head, &posted, wanted.0, wanted.1).await {
+        Ok(result) => result,
         // The record may or may not have been erased, so retain the list of copies. The node
         // completes the erasure at its next start if necessary.
         Err(error) if error.status >= 500 => return Err(error),
@@ -143,7 +143,7 @@ async fn erase(
     let key = snapshot.get(&keys::data_key(entity_ref(&patient))).await;
     let key = key.map_err(SubmitError::from)?;
     drop(snapshot);
-    let unreached = match answered.is_repeat {
+    let unreached = match result.is_repeat {
         true => copies.complete_duplicate_request().boxed().await?,
         false => copies.remove().boxed().await,
     };
@@ -157,29 +157,29 @@ async fn erase(
     for copy in &app.status.derived_copies {
         answer.unreached.extend(copy.erase(&patient).await);
     }
-    Ok((answer, answered.is_repeat))
+    Ok((answer, result.is_repeat))
 }
 
 /// `POST /api/v1/patients/{id}/oxygen-scale`.
 pub(crate) async fn post_oxygen_scale(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish_write(Box::pin(set_oxygen_scale(&app, &asked, &id, body)).await)
+    finish_write(Box::pin(set_oxygen_scale(&app, &head, &id, body)).await)
 }
 
 async fn set_oxygen_scale(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<(OxygenScale, bool)> {
-    let mut posted = read_write_body(app, asked, body).await?;
+    let mut posted = read_write_body(app, head, body).await?;
     let scale = posted.number("scale").filter(|scale| (1..=2).contains(scale));
     let scale = scale.ok_or_else(|| ApiError::bad_request("scale must be 1 or 2"))?;
-    let patient = patient_lookup::patient(app, asked, id, "oxygen-scale").await?;
+    let patient = patient_lookup::patient(app, head, id, "oxygen-scale").await?;
     // The request body serves as the source message to which scores can be traced.
     posted.origin.message = Some(MessageDigest::of(&posted.raw));
     let report = ObservationReport {
@@ -193,8 +193,8 @@ async fn set_oxygen_scale(
     };
     let answer = OxygenScale { patient: patient.key().to_owned(), scale };
     let wanted = Command::RecordObservations(Box::new(report));
-    let answered = command::<Patient>(&app.gateway, asked, &posted, patient, wanted).await?;
-    Ok((answer, answered.is_repeat))
+    let result = command::<Patient>(&app.gateway, head, &posted, patient, wanted).await?;
+    Ok((answer, result.is_repeat))
 }
 
 fn scale_observation(app: &App, posted: &WriteBody, scale: u64) -> Observation {

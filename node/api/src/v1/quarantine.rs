@@ -33,23 +33,23 @@ use super::{devices, files};
 use crate::repair::{self, suggest};
 
 /// `GET /api/v1/quarantine`.
-pub(crate) async fn get_list(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<QuarantineList> {
-    asked.only(&["state", "after", "limit"])?;
-    let limit = asked.limit(100, PAGE_ITEMS_MAX)?;
-    let only_waiting = match asked.parameter("state") {
+async fn list(app: &App, head: &RequestHead) -> ApiResult<QuarantineList> {
+    head.only(&["state", "after", "limit"])?;
+    let limit = head.limit(100, PAGE_ITEMS_MAX)?;
+    let only_waiting = match head.parameter("state") {
         None | Some("waiting") => true,
         Some("all") => false,
         Some(_) => return Err(ApiError::bad_request("state must be waiting or all")),
     };
-    let place = decode_page_token(app, asked).await?;
+    let place = decode_page_token(app, head).await?;
     let place = place.map(|place| <[u8; 8]>::try_from(place).map_err(|_| invalid_page_token()));
     let mut after = place.transpose()?.map(u64::from_be_bytes);
     let gateway = &app.gateway;
-    admit(app, asked, gateway.facility("quarantine"), "list-quarantine").await?;
+    admit(app, head, gateway.facility("quarantine"), "list-quarantine").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let mut items: Vec<QuarantineItem> = Vec::new();
     loop {
@@ -64,7 +64,7 @@ async fn list(app: &App, asked: &RequestHead) -> ApiResult<QuarantineList> {
             if items.len() == limit {
                 // Return a token only if another item exists, so that the last page is never empty.
                 let last = items.last().and_then(|item| item.id.parse().ok()).unwrap_or(0_u64);
-                let next = Some(encode_page_token(app, asked, &last.to_be_bytes()).await?);
+                let next = Some(encode_page_token(app, head, &last.to_be_bytes()).await?);
                 return Ok(QuarantineList { items, next });
             }
             items.push(quarantine_item_to_api(record));
@@ -114,19 +114,19 @@ pub(super) async fn record(app: &App, id: &str) -> Result<QuarantineRecord, ApiE
 pub(crate) async fn get_item(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(item(&app, &asked, &id).await)
+    finish(item(&app, &head, &id).await)
 }
 
-async fn item(app: &App, asked: &RequestHead, id: &str) -> ApiResult<QuarantineItem> {
-    asked.only(&["reason"])?;
+async fn item(app: &App, head: &RequestHead, id: &str) -> ApiResult<QuarantineItem> {
+    head.only(&["reason"])?;
     let gateway = &app.gateway;
-    let operation = match asked.parameter("reason") {
+    let operation = match head.parameter("reason") {
         Some(reason) => format!("show-quarantine {reason:.200}"),
         None => "show-quarantine".to_owned(),
     };
-    admit(app, asked, gateway.facility("quarantine"), &operation).await?;
+    admit(app, head, gateway.facility("quarantine"), &operation).await?;
     let record = record(app, id).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let mut raw = quarantine::raw(&*snapshot, &record).await?;
@@ -157,25 +157,25 @@ fn repair_to_api(repair: repair::Repair) -> Repair {
 pub(crate) async fn post_replay(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(replay(&app, &asked, &id, body)).await)
+    finish(Box::pin(replay(&app, &head, &id, body)).await)
 }
 
-async fn replay(app: &Arc<App>, asked: &RequestHead, id: &str, body: Body) -> ApiResult<Replayed> {
-    asked.only(&[])?;
+async fn replay(app: &Arc<App>, head: &RequestHead, id: &str, body: Body) -> ApiResult<Replayed> {
+    head.only(&[])?;
     let desk = app.gateway.facility("quarantine");
-    check_purpose(app, asked, desk, "quarantine replay").await?;
-    let repaired = receive_small(app, &asked.headers, body).await?.bytes.clone();
+    check_purpose(app, head, desk, "quarantine replay").await?;
+    let repaired = receive_small(app, &head.headers, body).await?.bytes.clone();
     let repaired = (!repaired.is_empty()).then_some(repaired);
-    replay_item(app, asked, record(app, id).await?, repaired).await
+    replay_item(app, head, record(app, id).await?, repaired).await
 }
 
 /// Replays an item, either unchanged or with repaired content.
 pub(super) async fn replay_item(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     record: QuarantineRecord,
     repaired: Option<Bytes>,
 ) -> ApiResult<Replayed> {
@@ -183,7 +183,7 @@ pub(super) async fn replay_item(
     let id = id.as_str();
     if record.channel != CHANNEL {
         let repaired = repaired.map(|bytes| bytes.to_vec());
-        let replayed = message::replay(gateway, &asked.caller, record, repaired).await?;
+        let replayed = message::replay(gateway, &head.caller, record, repaired).await?;
         return Ok(hl7_replay_to_api(id, replayed));
     }
     if record.resolved_at.is_some() {
@@ -197,7 +197,7 @@ pub(super) async fn replay_item(
             Bytes::from(quarantine::raw(&*snapshot, &record).await?)
         }
     };
-    let result = resubmit(app, asked, &record, raw, repaired.is_some()).await;
+    let result = resubmit(app, head, &record, raw, repaired.is_some()).await;
     let (settled, answer) = match result {
         Ok(()) => {
             let how = if repaired.is_some() { "taken, repaired" } else { "taken" };
@@ -215,7 +215,7 @@ pub(super) async fn replay_item(
             (Err(noted), answer)
         }
     };
-    quarantine::record_replay(gateway, &asked.caller, record, settled).await?;
+    quarantine::record_replay(gateway, &head.caller, record, settled).await?;
     Ok(answer)
 }
 
@@ -241,24 +241,24 @@ fn hl7_replay_to_api(id: &str, replayed: message::ReplayOutcome) -> Replayed {
 /// Reconstructs the write request of an item, with the given body. Also returns the FHIR base URL.
 pub(super) fn rebuild_request(
     app: &App,
-    asked: &RequestHead,
-    entrance: RequestTarget,
+    head: &RequestHead,
+    request_target: RequestTarget,
     raw: Bytes,
 ) -> (RawWrite, String) {
-    let own = app.status.fhir_base_url.clone().or(entrance.base_url);
+    let own = app.status.fhir_base_url.clone().or(request_target.base_url);
     // An item that was received as XML may have been repaired as JSON, so retain an XML media type
     // only if the content is still XML.
     let is_markup = raw.trim_ascii_start().starts_with(b"<");
-    let stated = entrance.media_type.filter(|name| is_markup || !name.contains("xml"));
+    let stated = request_target.media_type.filter(|name| is_markup || !name.contains("xml"));
     let sent = RawWrite {
-        method: entrance.method,
-        target: entrance.path,
+        method: request_target.method,
+        target: request_target.path,
         media_type: Some(stated.unwrap_or_else(|| "application/fhir+json".to_owned())),
         if_match: None,
         if_none_exist: None,
         prefer: Some("return=minimal".to_owned()),
         key: None,
-        caller: asked.caller.clone(),
+        caller: head.caller.clone(),
         raw,
         is_cut: false,
     };
@@ -268,7 +268,7 @@ pub(super) fn rebuild_request(
 /// Submits the content to the endpoint at which it was originally received.
 async fn resubmit(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     record: &QuarantineRecord,
     raw: Bytes,
     is_repaired: bool,
@@ -277,17 +277,17 @@ async fn resubmit(
         let reason = "only part of the body was stored; replay the item with repaired content";
         return Err(ApiError::new(ErrorCode::FhirTooLarge, reason));
     }
-    let entrance = RequestTarget::of(&record.content_type);
-    let entrance = entrance
-        .ok_or_else(|| ApiError::bad_request("the quarantine item has no request target"))?;
-    if entrance.path.starts_with(PATH) {
-        let file = files::file_from_quarantine(&entrance.path, raw)?;
-        return replay_file(&app.gateway, &asked.caller, &file).await;
+    let target = RequestTarget::of(&record.content_type);
+    let target =
+        target.ok_or_else(|| ApiError::bad_request("the quarantine item has no request target"))?;
+    if target.path.starts_with(PATH) {
+        let file = files::file_from_quarantine(&target.path, raw)?;
+        return replay_file(&app.gateway, &head.caller, &file).await;
     }
-    let device = entrance.path.strip_prefix("/api/v1/devices/");
+    let device = target.path.strip_prefix("/api/v1/devices/");
     if let Some(device) = device.and_then(|rest| rest.strip_suffix("/samples")) {
-        return devices::samples(app, asked, device, raw).await.map(|_| ());
+        return devices::samples(app, head, device, raw).await.map(|_| ());
     }
-    let (sent, base_url) = rebuild_request(app, asked, entrance, raw);
+    let (sent, base_url) = rebuild_request(app, head, target, raw);
     replay_fhir(app, sent, &base_url).await
 }

@@ -22,10 +22,10 @@ use schema_types::time::MICROS_PER_SECOND;
 use serde_json::{Map, Value};
 
 /// `GET /api/v1/query?q=`.
-pub(crate) async fn get_query(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    let text = asked.only(&["q"]).map(|()| asked.parameter("q").unwrap_or_default());
+pub(crate) async fn get_query(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    let text = head.only(&["q"]).map(|()| head.parameter("q").unwrap_or_default());
     match text {
-        Ok(text) => finish(Box::pin(run_timed_query(&app, &asked, text)).await),
+        Ok(text) => finish(Box::pin(run_timed_query(&app, &head, text)).await),
         Err(error) => error.into_json(),
     }
 }
@@ -33,29 +33,25 @@ pub(crate) async fn get_query(State(app): State<Arc<App>>, asked: RequestHead) -
 /// `POST /api/v1/query` with `{"query": "..."}`.
 pub(crate) async fn post_query(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(post(&app, &asked, body)).await)
+    finish(Box::pin(post(&app, &head, body)).await)
 }
 
-async fn post(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<api::QueryAnswer> {
-    let received = receive_small(app, &asked.headers, body).await?;
+async fn post(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<api::QueryAnswer> {
+    let received = receive_small(app, &head.headers, body).await?;
     let body: Value = schema_budget::json::parse_unchecked(&received.bytes)
         .map_err(|_| ApiError::bad_request("the body is not JSON"))?;
     let text = body.get("query").and_then(Value::as_str);
     let text =
         text.ok_or_else(|| ApiError::bad_request("the body must have the string field query"))?;
-    run_timed_query(app, asked, text).await
+    run_timed_query(app, head, text).await
 }
 
-async fn run_timed_query(
-    app: &App,
-    asked: &RequestHead,
-    text: &str,
-) -> ApiResult<api::QueryAnswer> {
+async fn run_timed_query(app: &App, head: &RequestHead, text: &str) -> ApiResult<api::QueryAnswer> {
     let begun = app.gateway.runtime.now();
-    let answer = run(app, asked, text).await?;
+    let answer = run(app, head, text).await?;
     let micros = app.gateway.runtime.now().micros_since(begun).max(0);
     Ok(query_result_to_api(&answer, seconds(micros)))
 }
@@ -63,15 +59,15 @@ async fn run_timed_query(
 /// Runs a query on behalf of the caller. One audit record is durable before the result is returned.
 pub(super) async fn run(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     text: &str,
 ) -> Result<QueryAnswer, ApiError> {
-    app.gateway.live_query(&asked.caller, text).await.map_err(query_error_to_api)
+    app.gateway.live_query(&head.caller, text).await.map_err(query_error_to_api)
 }
 
 /// `GET /api/v1/query/columns`. The response contains no patient data, so it is not audited.
-pub(crate) async fn get_columns(asked: RequestHead) -> Response {
-    finish(asked.only(&[]).map(|()| {
+pub(crate) async fn get_columns(head: RequestHead) -> Response {
+    finish(head.only(&[]).map(|()| {
         let of = |kind| columns(kind).iter().map(column_to_api).collect();
         api::Columns {
             patients: of(EntityKind::Patient),

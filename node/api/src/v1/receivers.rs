@@ -23,13 +23,13 @@ use schema_types::time::Timestamp;
 const SOURCES_AUDIT_KEY: &str = "sources";
 
 /// `GET /api/v1/receivers`.
-pub(crate) async fn get_list(State(app): AppState, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): AppState, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<ReceiverList> {
-    asked.only(&[])?;
-    admit(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "list-receivers").await?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<ReceiverList> {
+    head.only(&[])?;
+    admit(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "list-receivers").await?;
     let mut receivers = Vec::new();
     for status in states(&app.gateway).await? {
         let refused = aside(&app.gateway, &status.name).await?;
@@ -78,11 +78,11 @@ fn message(message: SetAsideMessage) -> RefusedMessage {
 pub(crate) async fn post_send(
     State(app): AppState,
     Path((name, number)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     finish(
-        Box::pin(decide(&app, &asked, name.as_str(), number.as_str(), AsideAction::Send, body))
+        Box::pin(decide(&app, &head, name.as_str(), number.as_str(), AsideAction::Send, body))
             .await,
     )
 }
@@ -92,32 +92,32 @@ pub(crate) async fn post_send(
 pub(crate) async fn post_discard(
     State(app): AppState,
     Path((name, number)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
     finish(
-        Box::pin(decide(&app, &asked, name.as_str(), number.as_str(), AsideAction::Discard, body))
+        Box::pin(decide(&app, &head, name.as_str(), number.as_str(), AsideAction::Discard, body))
             .await,
     )
 }
 
 async fn decide(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     number: &str,
     action: AsideAction,
     body: Body,
 ) -> ApiResult<ReceiverStep> {
-    asked.only(&[])?;
-    read_write_body(app, asked, body).await?;
-    check_purpose(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "set-receiver").await?;
+    head.only(&[])?;
+    read_write_body(app, head, body).await?;
+    check_purpose(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "set-receiver").await?;
     let unknown = || {
         let reason = "this receiver has no rejected message with this number";
         ApiError::new(ErrorCode::BadRequest, reason).with_status(404)
     };
     let number: u64 = number.parse().map_err(|_| unknown())?;
-    let done = act(&app.gateway, &asked.caller, name, number, action).await?;
+    let done = act(&app.gateway, &head.caller, name, number, action).await?;
     done.ok_or_else(unknown)?;
     Ok(ReceiverStep { receiver: name.to_owned(), number: Some(number) })
 }
@@ -127,22 +127,22 @@ async fn decide(
 pub(crate) async fn post_remove(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(remove_receiver(&app, &asked, &name, body)).await)
+    finish(Box::pin(remove_receiver(&app, &head, &name, body)).await)
 }
 
 async fn remove_receiver(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     name: &str,
     body: Body,
 ) -> ApiResult<ReceiverStep> {
-    asked.only(&[])?;
-    read_write_body(app, asked, body).await?;
-    check_purpose(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "set-receiver").await?;
-    let done = remove(&app.gateway, &asked.caller, name).await?;
+    head.only(&[])?;
+    read_write_body(app, head, body).await?;
+    check_purpose(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "set-receiver").await?;
+    let done = remove(&app.gateway, &head.caller, name).await?;
     done.ok_or_else(|| {
         let reason = "there is no such receiver, or it is still in this node's configuration";
         ApiError::new(ErrorCode::BadRequest, reason).with_status(404)

@@ -14,20 +14,20 @@ use node_rest::response::{ApiResult, finish};
 use schema_api::reconcile::{ReconcileRequest, Reconciliation};
 
 /// `GET /api/v1/reconcile`.
-pub(crate) async fn get_status(State(app): AppState, asked: RequestHead) -> Response {
-    finish(asked.only(&[]).map(|()| app.status.reconciliation.report()))
+pub(crate) async fn get_status(State(app): AppState, head: RequestHead) -> Response {
+    finish(head.only(&[]).map(|()| app.status.reconciliation.report()))
 }
 
 /// `POST /api/v1/reconcile`.
-pub(crate) async fn post_start(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(start(&app, &asked, body)).await)
+pub(crate) async fn post_start(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(start(&app, &head, body)).await)
 }
 
-async fn start(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<Reconciliation> {
-    asked.only(&[])?;
+async fn start(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<Reconciliation> {
+    head.only(&[])?;
     let request: ReconcileRequest =
-        serde_json::from_value(read_write_body(app, asked, body).await?.body).map_err(|_| {
+        serde_json::from_value(read_write_body(app, head, body).await?.body).map_err(|_| {
             ApiError::bad_request(r#"expected {"repair": true} or {"repair": false}"#)
         })?;
-    app.status.reconciliation.start(&app.gateway, &asked.caller, request.repair).await
+    app.status.reconciliation.start(&app.gateway, &head.caller, request.repair).await
 }

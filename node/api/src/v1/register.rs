@@ -97,14 +97,14 @@ fn for_purpose((purpose, done): (&&str, &DataUse<'_>)) -> PurposeUse {
 /// Loads the audit records of the requested period, for reporting on patient and device accesses.
 async fn records(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     operation: &str,
 ) -> Result<(TimeSpan, TrailExcerpt), ApiError> {
-    asked.only(&["from", "to", "after", "limit"])?;
-    let to = time_parameter(asked, "to")?.unwrap_or_else(|| app.gateway.runtime.now());
-    let from = time_parameter(asked, "from")?;
+    head.only(&["from", "to", "after", "limit"])?;
+    let to = time_parameter(head, "to")?.unwrap_or_else(|| app.gateway.runtime.now());
+    let from = time_parameter(head, "from")?;
     let from = from.unwrap_or_else(|| to.plus_micros(-DAYS * MICROS_PER_DAY));
-    admit(app, asked, app.gateway.facility("audit"), operation).await?;
+    admit(app, head, app.gateway.facility("audit"), operation).await?;
     let snapshot = app.gateway.runtime.snapshot().await?;
     Ok(((from, to), TrailExcerpt::between(app, &*snapshot, from, to).await?))
 }
@@ -118,12 +118,12 @@ fn reportable_records(records: &TrailExcerpt) -> impl Iterator<Item = &AuditDraf
 }
 
 /// `GET /api/v1/audit/inventory?from=&to=`.
-pub(crate) async fn get_inventory(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(inventory(&app, &asked)).await)
+pub(crate) async fn get_inventory(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(inventory(&app, &head)).await)
 }
 
-async fn inventory(app: &App, asked: &RequestHead) -> ApiResult<Inventory<Value>> {
-    let ((from, to), records) = records(app, asked, "audit-inventory").await?;
+async fn inventory(app: &App, head: &RequestHead) -> ApiResult<Inventory<Value>> {
+    let ((from, to), records) = records(app, head, "audit-inventory").await?;
     let mut systems: BTreeMap<&str, DataUse<'_>> = BTreeMap::new();
     for record in reportable_records(&records) {
         systems.entry(record.principal.as_str()).or_default().add(record, &record.purpose);
@@ -133,7 +133,7 @@ async fn inventory(app: &App, asked: &RequestHead) -> ApiResult<Inventory<Value>
     let keys = app.gateway.runtime.audit_public_keys();
     let exposure = &status.exposure;
     let systems = systems.iter().map(of_system).collect();
-    let (systems, next) = page_of(app, asked, systems, |one| one.principal.clone()).await?;
+    let (systems, next) = page_of(app, head, systems, |one| one.principal.clone()).await?;
     Ok(Inventory {
         from: instant(from),
         to: instant(to),
@@ -157,12 +157,12 @@ fn listeners(exposure: &Exposure) -> Vec<Listener> {
 }
 
 /// `GET /api/v1/audit/processing?from=&to=`.
-pub(crate) async fn get_processing(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(processing(&app, &asked)).await)
+pub(crate) async fn get_processing(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(processing(&app, &head)).await)
 }
 
-async fn processing(app: &App, asked: &RequestHead) -> ApiResult<Processing> {
-    let ((from, to), records) = records(app, asked, "audit-processing").await?;
+async fn processing(app: &App, head: &RequestHead) -> ApiResult<Processing> {
+    let ((from, to), records) = records(app, head, "audit-processing").await?;
     let mut purposes: BTreeMap<&str, DataUse<'_>> = BTreeMap::new();
     for record in reportable_records(&records) {
         purposes.entry(&record.purpose).or_default().add(record, record.principal.as_str());
@@ -170,7 +170,7 @@ async fn processing(app: &App, asked: &RequestHead) -> ApiResult<Processing> {
     let exposure = &app.status.exposure;
     let ProcessingRegister { controller, contact, retention } = exposure.register.clone();
     let purposes = purposes.iter().map(for_purpose).collect();
-    let (processing, next) = page_of(app, asked, purposes, |one| one.purpose.clone()).await?;
+    let (processing, next) = page_of(app, head, purposes, |one| one.purpose.clone()).await?;
     Ok(Processing {
         from: instant(from),
         to: instant(to),

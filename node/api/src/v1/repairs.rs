@@ -9,7 +9,7 @@ use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
-use node_fhir::write::dry_run_write as rehearse_fhir;
+use node_fhir::write::dry_run_write as dry_run_fhir;
 use node_gateway::error::ApiError;
 use node_gateway::limits::PAGE_ITEMS_MAX;
 use node_gateway::quarantine::{self, belongs_to_tenant};
@@ -39,44 +39,44 @@ const REASON_BYTES_MAX: usize = 500;
 pub(crate) async fn post_try(
     State(app): AppState,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(dry_run_repair(&app, &asked, &id, body)).await)
+    finish(Box::pin(dry_run_repair(&app, &head, &id, body)).await)
 }
 
 async fn request<T: DeserializeOwned>(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> Result<T, ApiError> {
-    asked.only(&[])?;
-    let posted = read_write_body(app, asked, body).await?;
+    head.only(&[])?;
+    let posted = read_write_body(app, head, body).await?;
     serde_json::from_value(posted.body)
         .map_err(|_| ApiError::bad_request("a field of the body is missing or invalid"))
 }
 
 async fn dry_run_repair(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<Rehearsal> {
-    let wanted: RepairRequest = request(app, asked, body).await?;
-    admit(app, asked, app.gateway.facility("quarantine"), "try-quarantine").await?;
+    let wanted: RepairRequest = request(app, head, body).await?;
+    admit(app, head, app.gateway.facility("quarantine"), "try-quarantine").await?;
     let record = record(app, id).await?;
     let raw = load_item_content(app, &record).await?;
     let bytes = build_repaired_content(app, &record, &raw, &wanted).await?.unwrap_or(raw);
     if record.channel != CHANNEL {
-        let rehearsal = rehearse(&app.gateway, &asked.caller, &bytes, None).await;
-        return hl7_dry_run_to_api(app, asked, &rehearsal).await;
+        let dry_run = rehearse(&app.gateway, &head.caller, &bytes, None).await;
+        return hl7_dry_run_to_api(app, head, &dry_run).await;
     }
-    let entrance = RequestTarget::of(&record.content_type);
-    let entrance = entrance
-        .ok_or_else(|| ApiError::bad_request("the quarantine item has no request target"))?;
-    let (sent, base_url) = rebuild_request(app, asked, entrance, bytes);
-    let acts = rehearse_fhir(app, &sent, &base_url).await;
-    fhir_dry_run_to_api(app, asked, &record.source, acts).await
+    let target = RequestTarget::of(&record.content_type);
+    let target =
+        target.ok_or_else(|| ApiError::bad_request("the quarantine item has no request target"))?;
+    let (sent, base_url) = rebuild_request(app, head, target, bytes);
+    let acts = dry_run_fhir(app, &sent, &base_url).await;
+    fhir_dry_run_to_api(app, head, &record.source, acts).await
 }
 
 async fn load_item_content(app: &App, record: &QuarantineRecord) -> Result<Bytes, SubmitError> {
@@ -127,64 +127,59 @@ async fn build_repaired_content(
 pub(crate) async fn post_repair(
     State(app): AppState,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(repair_one(&app, &asked, &id, body)).await)
+    finish(Box::pin(repair_one(&app, &head, &id, body)).await)
 }
 
 async fn repair_one(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<Replayed> {
-    let wanted: RepairRequest = request(app, asked, body).await?;
+    let wanted: RepairRequest = request(app, head, body).await?;
     let desk = app.gateway.facility("quarantine");
-    check_purpose(app, asked, desk, "quarantine replay").await?;
-    repair_and_replay(app, asked, record(app, id).await?, &wanted).await
+    check_purpose(app, head, desk, "quarantine replay").await?;
+    repair_and_replay(app, head, record(app, id).await?, &wanted).await
 }
 
 async fn repair_and_replay(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     record: QuarantineRecord,
     wanted: &RepairRequest,
 ) -> ApiResult<Replayed> {
     let raw = load_item_content(app, &record).await?;
     let bytes = build_repaired_content(app, &record, &raw, wanted).await?;
-    Box::pin(replay_item(app, asked, record, bytes)).await
+    Box::pin(replay_item(app, head, record, bytes)).await
 }
 
 /// `POST /api/v1/quarantine/{item}/alike`.
 pub(crate) async fn post_alike(
     State(app): AppState,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(repair_all(&app, &asked, &id, body)).await)
+    finish(Box::pin(repair_all(&app, &head, &id, body)).await)
 }
 
-async fn repair_all(
-    app: &Arc<App>,
-    asked: &RequestHead,
-    id: &str,
-    body: Body,
-) -> ApiResult<Mended> {
-    let wanted: RepairRequest = request(app, asked, body).await?;
+async fn repair_all(app: &Arc<App>, head: &RequestHead, id: &str, body: Body) -> ApiResult<Mended> {
+    let wanted: RepairRequest = request(app, head, body).await?;
     if wanted.text.is_some() || !wanted.edits.is_empty() {
         return Err(ApiError::bad_request(
             "only a suggested repair can be applied to several items",
         ));
     }
     let desk = app.gateway.facility("quarantine");
-    check_purpose(app, asked, desk.clone(), "quarantine replay").await?;
+    check_purpose(app, head, desk.clone(), "quarantine replay").await?;
     let (items, all) = similar_items(app, &record(app, id).await?).await?;
-    let mut mended = Mended { taken: 0, duplicates: 0, left: all, stopped: None };
+    let mut repaired = Mended { taken: 0, duplicates: 0, left: all, stopped: None };
     for item in items {
         let id = item.id.clone();
-        let replayed = match Box::pin(repair_and_replay(app, asked, item, &wanted)).await {
+        let replayed = match Box::pin(repair_and_replay(app, head, item, &wanted)).await {
             Ok(replayed) => replayed,
             Err(error) => Replayed {
                 id,
@@ -195,19 +190,19 @@ async fn repair_all(
             },
         };
         if !replayed.accepted {
-            mended.stopped = Some(replayed);
+            repaired.stopped = Some(replayed);
             break;
         }
-        mended.left = mended.left.saturating_sub(1);
+        repaired.left = repaired.left.saturating_sub(1);
         match replayed.duplicate {
-            Some(true) => mended.duplicates += 1,
-            Some(false) | None => mended.taken += 1,
+            Some(true) => repaired.duplicates += 1,
+            Some(false) | None => repaired.taken += 1,
         }
     }
-    let Mended { taken, duplicates, left, .. } = &mended;
+    let Mended { taken, duplicates, left, .. } = &repaired;
     let operation = format!("quarantine alike: {taken} taken, {duplicates} before, {left} left");
-    audit_as(app, asked, desk, (AuditAction::Execute, &operation)).await?;
-    Ok(mended)
+    audit_as(app, head, desk, AuditAction::Execute, &operation).await?;
+    Ok(repaired)
 }
 
 /// Returns the pending items with the same source and error as `like`, including `like` itself, in
@@ -250,25 +245,20 @@ fn fault(record: &QuarantineRecord) -> (&str, &str, ErrorCode, String, String) {
 pub(crate) async fn post_discard(
     State(app): AppState,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(discard(&app, &asked, &id, body)).await)
+    finish(Box::pin(discard(&app, &head, &id, body)).await)
 }
 
-async fn discard(
-    app: &Arc<App>,
-    asked: &RequestHead,
-    id: &str,
-    body: Body,
-) -> ApiResult<Discarded> {
-    let DiscardRequest { reason, alike: all } = request(app, asked, body).await?;
+async fn discard(app: &Arc<App>, head: &RequestHead, id: &str, body: Body) -> ApiResult<Discarded> {
+    let DiscardRequest { reason, alike: all } = request(app, head, body).await?;
     let reason = reason.trim();
     if reason.is_empty() || reason.len() > REASON_BYTES_MAX {
         return Err(ApiError::bad_request("reason is required and must be at most 500 bytes"));
     }
     let desk = app.gateway.facility("quarantine");
-    check_purpose(app, asked, desk, "quarantine discard").await?;
+    check_purpose(app, head, desk, "quarantine discard").await?;
     let record = record(app, id).await?;
     if record.resolved_at.is_some() {
         let reason = "the item has already been resolved";
@@ -277,8 +267,8 @@ async fn discard(
     let (items, count) = if all { similar_items(app, &record).await? } else { (vec![record], 1) };
     let mut discarded = 0;
     for item in items {
-        let resolution = format!("discarded by {}: {reason}", asked.caller.principal);
-        quarantine::discard(&app.gateway, &asked.caller, item, resolution).await?;
+        let resolution = format!("discarded by {}: {reason}", head.caller.principal);
+        quarantine::discard(&app.gateway, &head.caller, item, resolution).await?;
         discarded += 1;
     }
     Ok(Discarded { discarded, left: count - discarded })

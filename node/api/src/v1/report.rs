@@ -134,15 +134,15 @@ impl ReportPage {
 }
 
 /// `GET /api/v1/audit/records?from=&to=&patient=&user=&action=&sort=&order=&limit=&after=`.
-pub(crate) async fn get_report(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(report(&app, &asked)).await)
+pub(crate) async fn get_report(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(report(&app, &head)).await)
 }
 
-async fn report(app: &App, asked: &RequestHead) -> ApiResult<AuditReport> {
+async fn report(app: &App, head: &RequestHead) -> ApiResult<AuditReport> {
     let chosen = ["user", "action", "operation", "purpose", "outcome"];
     let others = ["from", "to", "patient", "counted", "outside", "sort", "order", "limit", "after"];
-    asked.only(&[chosen.as_slice(), &others].concat())?;
-    let question = without_times(asked);
+    head.only(&[chosen.as_slice(), &others].concat())?;
+    let question = without_times(head);
     let begun = decode_page_token(app, &question)
         .await?
         .map(|place| ReportToken::read(&place))
@@ -150,20 +150,20 @@ async fn report(app: &App, asked: &RequestHead) -> ApiResult<AuditReport> {
     let (from, to) = match &begun {
         Some(begun) => (begun.from, begun.to),
         None => {
-            let to = time_parameter(asked, "to")?.unwrap_or_else(|| app.gateway.runtime.now());
+            let to = time_parameter(head, "to")?.unwrap_or_else(|| app.gateway.runtime.now());
             let usual = to.plus_micros(-DAYS * MICROS_PER_DAY);
-            (time_parameter(asked, "from")?.unwrap_or(usual), to)
+            (time_parameter(head, "from")?.unwrap_or(usual), to)
         }
     };
-    let mut page = page(asked)?;
+    let mut page = page(head)?;
     let mut wanted = Vec::new();
     for name in chosen {
-        if let Some(value) = asked.parameter(name) {
+        if let Some(value) = head.parameter(name) {
             wanted.push((ReportField::named(name)?, value));
         }
     }
-    let counting = RecordFilter::of(app, asked, from).await?;
-    let (of_patient, hidden) = authorise_report(app, asked).await?;
+    let counting = RecordFilter::of(app, head, from).await?;
+    let (of_patient, hidden) = authorise_report(app, head).await?;
     let snapshot = app.gateway.runtime.snapshot().await?;
     if let Some(ReportToken { last: (shard, index), .. }) = begun {
         let last = trail::record_at(&*snapshot, shard, index).await?;
@@ -202,22 +202,22 @@ async fn report(app: &App, asked: &RequestHead) -> ApiResult<AuditReport> {
 /// Checks and audits the access. Returns the trail of the requested patient, if there is one.
 async fn authorise_report(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
 ) -> Result<(Option<Trail>, Option<HiddenEntries>), ApiError> {
     let gateway = &app.gateway;
-    let Some(id) = asked.parameter("patient") else {
-        admit(app, asked, gateway.facility("audit"), OPERATION).await?;
+    let Some(id) = head.parameter("patient") else {
+        admit(app, head, gateway.facility("audit"), OPERATION).await?;
         return Ok((None, None));
     };
-    let patient = resolve_trail_patient(app, asked, id, OPERATION).await?;
-    let hidden = HiddenEntries::of_own(gateway, &asked.caller, &patient, OPERATION).await?;
+    let patient = resolve_trail_patient(app, head, id, OPERATION).await?;
+    let hidden = HiddenEntries::of_own(gateway, &head.caller, &patient, OPERATION).await?;
     Ok((Some(Trail::of(gateway, &patient).await?), hidden))
 }
 
 /// Returns the request to which a page token is bound. `from` and `to` are removed, because the
 /// token contains the period and overrides them.
-fn without_times(asked: &RequestHead) -> RequestHead {
-    let mut question = asked.clone();
+fn without_times(head: &RequestHead) -> RequestHead {
+    let mut question = head.clone();
     question.pairs.retain(|(name, _)| !["from", "to"].contains(&name.as_str()));
     question
 }
@@ -243,16 +243,16 @@ impl ReportToken {
     }
 }
 
-fn page(asked: &RequestHead) -> Result<ReportPage, ApiError> {
-    let is_descending = match asked.parameter("order") {
+fn page(head: &RequestHead) -> Result<ReportPage, ApiError> {
+    let is_descending = match head.parameter("order") {
         None | Some("ascending") => false,
         Some("descending") => true,
         Some(_) => return Err(ApiError::bad_request("order must be ascending or descending")),
     };
     Ok(ReportPage {
-        sort: ReportField::named(asked.parameter("sort").unwrap_or("time"))?,
+        sort: ReportField::named(head.parameter("sort").unwrap_or("time"))?,
         is_descending,
-        limit: asked.limit(100, PAGE_ITEMS_MAX)?,
+        limit: head.limit(100, PAGE_ITEMS_MAX)?,
         after: None,
         kept: BTreeMap::new(),
         total: 0,
@@ -313,7 +313,7 @@ mod tests {
                 loop {
                     let mut page = new(after.take());
                     entries.iter().cloned().for_each(|entry| page.take(entry));
-                    assert!(page.kept.len() <= 38, "a page is held, not the report");
+                    assert!(page.kept.len() <= 38, "only one page is in memory");
                     let (records, next) = page.finish();
                     found.extend(records.iter().map(|record| new(None).rank(record)));
                     if next.is_none() {

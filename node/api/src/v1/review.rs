@@ -98,8 +98,8 @@ fn patients_by_user<'a>(
 }
 
 fn findings(kind: &str, seen: &PatientsByUser<'_>, least: u64) -> Vec<ReviewFinding> {
-    let shown = seen.iter().filter(|(_, patients)| patients.len() as u64 >= least);
-    let shown = shown.map(|(who, patients)| ReviewFinding {
+    let listed = seen.iter().filter(|(_, patients)| patients.len() as u64 >= least);
+    let listed = listed.map(|(who, patients)| ReviewFinding {
         kind: kind.to_owned(),
         id: None,
         principal: (*who).to_owned(),
@@ -108,22 +108,22 @@ fn findings(kind: &str, seen: &PatientsByUser<'_>, least: u64) -> Vec<ReviewFind
         patients: patients.len(),
         named: patients.iter().map(|one| one.key().to_owned()).take(NAMED_MAX).collect(),
     });
-    shown.collect()
+    listed.collect()
 }
 
 /// `GET /api/v1/audit/review?from=&to=&patients=50&begin=7&end=19&offset=60`.
-pub(crate) async fn get_review(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(review(&app, &asked)).await)
+pub(crate) async fn get_review(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(review(&app, &head)).await)
 }
 
-async fn review(app: &App, asked: &RequestHead) -> ApiResult<Review> {
-    asked.only(&["from", "to", "patients", "begin", "end", "offset", "after", "limit"])?;
+async fn review(app: &App, head: &RequestHead) -> ApiResult<Review> {
+    head.only(&["from", "to", "patients", "begin", "end", "offset", "after", "limit"])?;
     let now = app.gateway.runtime.now();
-    let to = time_parameter(asked, "to")?.unwrap_or(now);
-    let from = time_parameter(asked, "from")?.unwrap_or(to.plus_micros(-MICROS_PER_DAY));
-    let many = asked.number("patients")?.unwrap_or(MANY_PATIENTS);
-    let hours = WorkingHours::of(asked)?;
-    admit(app, asked, app.gateway.facility("audit"), "audit-review").await?;
+    let to = time_parameter(head, "to")?.unwrap_or(now);
+    let from = time_parameter(head, "from")?.unwrap_or(to.plus_micros(-MICROS_PER_DAY));
+    let many = head.number("patients")?.unwrap_or(MANY_PATIENTS);
+    let hours = WorkingHours::of(head)?;
+    admit(app, head, app.gateway.facility("audit"), "audit-review").await?;
     let snapshot = app.gateway.runtime.snapshot().await?;
     let records = TrailExcerpt::between(app, &*snapshot, from, to).await?;
     let mut found = emergencies(app, &*snapshot, &records, from, to).await?;
@@ -140,7 +140,7 @@ async fn review(app: &App, asked: &RequestHead) -> ApiResult<Review> {
     let special = under_special_care(&*snapshot, &records).await?;
     let is_special = |entry: &TrailEntry| special.contains(&entry.record.entity);
     found.extend(findings("special-care", &patients_by_user(&records, is_special), 1));
-    let (findings, next) = page_of(app, asked, found, place).await?;
+    let (findings, next) = page_of(app, head, found, place).await?;
     Ok(Review {
         from: instant(from),
         to: instant(to),
@@ -170,8 +170,8 @@ struct WorkingHours {
 }
 
 impl WorkingHours {
-    fn of(asked: &RequestHead) -> Result<Self, ApiError> {
-        let number = |name: &str, usual: i64| match asked.parameter(name) {
+    fn of(head: &RequestHead) -> Result<Self, ApiError> {
+        let number = |name: &str, usual: i64| match head.parameter(name) {
             None => Ok(usual),
             Some(text) => text.parse().map_err(|_| {
                 ApiError::bad_request(format!("query parameter {name} must be an integer"))
@@ -217,8 +217,9 @@ async fn emergencies(
         let record = &event.record;
         let Some(reason) = record.operation.strip_prefix(BREAK_GLASS_PREFIX) else { continue };
         let place = format!("{}.{}", event.shard, event.index);
-        let is_asked = from <= record.at && record.at < to && record.outcome == AuditOutcome::Done;
-        if !is_asked || reviewed.contains(place.as_str()) {
+        let is_requested =
+            from <= record.at && record.at < to && record.outcome == AuditOutcome::Done;
+        if !is_requested || reviewed.contains(place.as_str()) {
             continue;
         }
         let end = record.at.plus_micros(EMERGENCY_MICROS);
@@ -263,19 +264,19 @@ async fn under_special_care(
 pub(crate) async fn post_review(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(record_review(&app, &asked, &id, body)).await)
+    finish(Box::pin(record_review(&app, &head, &id, body)).await)
 }
 
 async fn record_review(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
     body: Body,
 ) -> ApiResult<Reviewed> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let finding = posted.text("finding")?.trim().to_owned();
     if finding.is_empty() || finding.chars().count() > FINDING_CHARACTERS_MAX {
         let reason = format!("finding must have 1 to {FINDING_CHARACTERS_MAX} characters");
@@ -291,10 +292,10 @@ async fn record_review(
         entry.record.entity == desk && entry.record.operation.starts_with(BREAK_GLASS_PREFIX)
     };
     let claim = entry.filter(is_claim).ok_or_else(missing)?;
-    if claim.record.principal == asked.caller.principal {
+    if claim.record.principal == head.caller.principal {
         return Err(ApiError::bad_request("you cannot review your own break-glass access"));
     }
     let operation = format!("{REVIEWED}{shard}.{index} {finding}");
-    audit_as(app, asked, desk, (AuditAction::Execute, &operation)).await?;
+    audit_as(app, head, desk, AuditAction::Execute, &operation).await?;
     Ok(Reviewed { id: id.to_owned(), finding })
 }

@@ -8,7 +8,7 @@ use actors_store::Mutation;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use node_fhir::write::dry_run_write as rehearse_fhir;
+use node_fhir::write::dry_run_write as dry_run_fhir;
 use node_gateway::context::Origin;
 use node_gateway::error::ApiError;
 use node_gateway::identity::{
@@ -43,18 +43,18 @@ const MAPPING_BYTES_MAX: usize = 64 * 1024;
 const SILENT_AFTER_MINUTES_MAX: u32 = 40_320;
 
 /// `GET /api/v1/sources`.
-pub(crate) async fn get_list(State(app): AppState, asked: RequestHead) -> Response {
-    finish(list(&app, &asked).await)
+pub(crate) async fn get_list(State(app): AppState, head: RequestHead) -> Response {
+    finish(list(&app, &head).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> ApiResult<SourceList> {
-    asked.only(&["after", "limit"])?;
-    admit(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "list-sources").await?;
+async fn list(app: &App, head: &RequestHead) -> ApiResult<SourceList> {
+    head.only(&["after", "limit"])?;
+    admit(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "list-sources").await?;
     let known = identity::knowledge(&app.gateway).await?;
     let comes = SourceTraffic::now(&app.gateway).await?;
     let names = known.sources.keys().map(String::as_str).chain(comes.sources());
     let names: BTreeSet<String> = names.map(str::to_owned).collect();
-    let (names, next) = page_of(app, asked, names.into_iter().collect(), String::clone).await?;
+    let (names, next) = page_of(app, head, names.into_iter().collect(), String::clone).await?;
     let mut sources = Vec::with_capacity(names.len());
     for name in names {
         let record = known.sources.get(&name).cloned().unwrap_or_default();
@@ -93,27 +93,27 @@ fn profile(profile: SourceProfile) -> Profile {
 }
 
 fn authorities(known: &Authorities) -> Vec<Authority> {
-    let shown = |(name, facility, root): (&str, &str, &str)| Authority {
+    let to_api = |(name, facility, root): (&str, &str, &str)| Authority {
         name: name.to_owned(),
         facility: facility.to_owned(),
         same_as: root.to_owned(),
         system: known.uri(root),
     };
-    known.names().map(shown).collect()
+    known.names().map(to_api).collect()
 }
 
 /// `GET /api/v1/sources/{name}`.
 pub(crate) async fn get_source(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(one(&app, &asked, &name).await)
+    finish(one(&app, &head, &name).await)
 }
 
-async fn one(app: &App, asked: &RequestHead, name: &str) -> ApiResult<Source> {
-    asked.only(&[])?;
-    admit(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "show-source").await?;
+async fn one(app: &App, head: &RequestHead, name: &str) -> ApiResult<Source> {
+    head.only(&[])?;
+    admit(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "show-source").await?;
     let known = identity::knowledge(&app.gateway).await?;
     let comes = SourceTraffic::now(&app.gateway).await?;
     match known.sources.get(name) {
@@ -134,16 +134,16 @@ fn unknown() -> ApiError {
 pub(crate) async fn post_source(
     State(app): AppState,
     Path(name): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(set(&app, &asked, &name, body)).await)
+    finish(Box::pin(set(&app, &head, &name, body)).await)
 }
 
-async fn set(app: &Arc<App>, asked: &RequestHead, name: &str, body: Body) -> ApiResult<Source> {
-    let posted = read_write_body(app, asked, body).await?;
+async fn set(app: &Arc<App>, head: &RequestHead, name: &str, body: Body) -> ApiResult<Source> {
+    let posted = read_write_body(app, head, body).await?;
     check_name(name)?;
-    check_purpose(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "set-source").await?;
+    check_purpose(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "set-source").await?;
     identity::forget_knowledge(&app.gateway);
     let known = identity::knowledge(&app.gateway).await?;
     let before = known.sources.get(name).cloned().unwrap_or_default();
@@ -169,12 +169,12 @@ async fn set(app: &Arc<App>, asked: &RequestHead, name: &str, body: Body) -> Api
         silent_after_minutes,
         table,
         revision: before.revision + 1,
-        changed_by: asked.caller.principal.as_str().to_owned(),
+        changed_by: head.caller.principal.as_str().to_owned(),
         changed_at: Some(app.gateway.runtime.now()),
         ..before
     };
     let rows = source_rows(&app.gateway.tenant, name, &record);
-    write(app, asked, &format!("set-source {name:.200}"), posted.origin, rows).await?;
+    write(app, head, &format!("set-source {name:.200}"), posted.origin, rows).await?;
     source_to_api(name, &record, &SourceTraffic::now(&app.gateway).await?).await
 }
 
@@ -219,14 +219,14 @@ fn check_name(name: &str) -> Result<(), ApiError> {
 /// Writes rows atomically with the audit record of the change.
 async fn write(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     operation: &str,
     origin: Origin,
     rows: Vec<Mutation>,
 ) -> Result<(), ApiError> {
     let gateway = &app.gateway;
     let what = (AuditAction::Execute, operation, AuditOutcome::Done);
-    let draft = gateway.draft(&asked.caller, &origin, gateway.facility(SOURCES_AUDIT_KEY), what);
+    let draft = gateway.draft(&head.caller, &origin, gateway.facility(SOURCES_AUDIT_KEY), what);
     gateway.runtime.record(draft, rows).await?;
     identity::forget_knowledge(gateway);
     Ok(())
@@ -235,22 +235,22 @@ async fn write(
 /// `POST /api/v1/authorities`: `{"name": "NORTH", "same_as": "urn:oid:1.2.276.0.76"}`.
 pub(crate) async fn post_authority(
     State(app): AppState,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    finish(Box::pin(set_authority_alias(&app, &asked, body)).await)
+    finish(Box::pin(set_authority_alias(&app, &head, body)).await)
 }
 
 async fn set_authority_alias(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> ApiResult<AuthoritySet> {
-    let posted = read_write_body(app, asked, body).await?;
+    let posted = read_write_body(app, head, body).await?;
     let (name, same_as) = (posted.text("name")?.to_owned(), posted.text("same_as")?.to_owned());
     check_name(&name)?;
     check_name(&same_as)?;
-    check_purpose(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "set-authority").await?;
+    check_purpose(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "set-authority").await?;
     let known = identity::knowledge(&app.gateway).await?;
     let stated = known.authorities.declared_alias(&name, &same_as);
     let (name, root) = stated.ok_or_else(|| {
@@ -260,21 +260,21 @@ async fn set_authority_alias(
         )
     })?;
     let rows = vec![authority_row(&app.gateway.tenant, &name, &root)];
-    write(app, asked, &format!("set-authority {name:.200}"), posted.origin, rows).await?;
+    write(app, head, &format!("set-authority {name:.200}"), posted.origin, rows).await?;
     Ok(AuthoritySet { name, same_as: root })
 }
 
 /// `POST /api/v1/sources/try`: a dry run of an HL7 v2 or FHIR message. The `profile` query
 /// parameter overrides the sender's own profile.
-pub(crate) async fn post_try(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    finish(Box::pin(dry_run_message(&app, &asked, body)).await)
+pub(crate) async fn post_try(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    finish(Box::pin(dry_run_message(&app, &head, body)).await)
 }
 
-async fn dry_run_message(app: &Arc<App>, asked: &RequestHead, body: Body) -> ApiResult<Rehearsal> {
-    asked.only(&["profile"])?;
-    let received = receive_small(app, &asked.headers, body).await?;
-    admit(app, asked, app.gateway.facility(SOURCES_AUDIT_KEY), "try-message").await?;
-    let profile = match asked.parameter("profile") {
+async fn dry_run_message(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<Rehearsal> {
+    head.only(&["profile"])?;
+    let received = receive_small(app, &head.headers, body).await?;
+    admit(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "try-message").await?;
+    let profile = match head.parameter("profile") {
         None => None,
         Some(text) => {
             let change: Value = schema_budget::json::parse(text.as_bytes())
@@ -282,14 +282,14 @@ async fn dry_run_message(app: &Arc<App>, asked: &RequestHead, body: Body) -> Api
             Some(patch_profile(&SourceProfile::default(), &change).map_err(ApiError::bad_request)?)
         }
     };
-    if let Some(entrance) = fhir_request_target(&received.bytes) {
-        let (sent, base_url) = rebuild_request(app, asked, entrance, received.bytes.clone());
-        let source = SourceId::new(format!("fhir:{}", asked.caller.principal));
-        let acts = rehearse_fhir(app, &sent, &base_url).await;
-        return fhir_dry_run_to_api(app, asked, &source, acts).await;
+    if let Some(target) = fhir_request_target(&received.bytes) {
+        let (sent, base_url) = rebuild_request(app, head, target, received.bytes.clone());
+        let source = SourceId::new(format!("fhir:{}", head.caller.principal));
+        let acts = dry_run_fhir(app, &sent, &base_url).await;
+        return fhir_dry_run_to_api(app, head, &source, acts).await;
     }
-    let rehearsal = rehearse(&app.gateway, &asked.caller, &received.bytes, profile).await;
-    hl7_dry_run_to_api(app, asked, &rehearsal).await
+    let dry_run = rehearse(&app.gateway, &head.caller, &received.bytes, profile).await;
+    hl7_dry_run_to_api(app, head, &dry_run).await
 }
 
 /// Returns the endpoint to which a client would send a FHIR resource, or `None` if the content is

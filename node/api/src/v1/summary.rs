@@ -97,16 +97,16 @@ fn demographics(person: &patient::Demographics) -> Demographics {
 }
 
 fn identifiers(person: &patient::Demographics) -> Vec<Identifier> {
-    let shown = |identifier: &patient::Identifier| Identifier {
+    let rendered = |identifier: &patient::Identifier| Identifier {
         system: identifier.system.clone(),
         value: identifier.value.expose().clone(),
         type_code: identifier.type_code.clone(),
     };
-    person.identifiers.iter().map(shown).collect()
+    person.identifiers.iter().map(rendered).collect()
 }
 
 fn encounters(seen: &PatientSummary<'_>) -> Vec<Encounter> {
-    let mut shown = Vec::new();
+    let mut rendered = Vec::new();
     let own = seen.state.encounters.iter().map(|(id, stay)| (None, id, &stay.movements));
     let joined = seen.state.links.iter().flat_map(|(record, link)| {
         link.stays.iter().map(move |(id, movements)| (Some(record.key()), id, movements))
@@ -118,7 +118,7 @@ fn encounters(seen: &PatientSummary<'_>) -> Vec<Encounter> {
             continue;
         }
         let folded = fold_encounter(movements, until);
-        shown.push(Encounter {
+        rendered.push(Encounter {
             id: id.as_str().to_owned(),
             status: encounter_status(folded.status).to_owned(),
             class: folded.class.label().to_owned(),
@@ -130,14 +130,14 @@ fn encounters(seen: &PatientSummary<'_>) -> Vec<Encounter> {
             record: record.map(str::to_owned),
         });
     }
-    shown
+    rendered
 }
 
 fn latest(seen: &PatientSummary<'_>) -> Vec<Measured> {
     let present = View::of(seen.state, Timeline::Present);
     let future = View::of(seen.state, Timeline::Future);
     let until = seen.as_of.unwrap_or(Timestamp::MAX);
-    let mut shown = Vec::new();
+    let mut rendered = Vec::new();
     for measure in Measure::ALL {
         // A future-dated value is flagged and returned in addition to the effective value.
         for view in [&present, &future] {
@@ -148,14 +148,14 @@ fn latest(seen: &PatientSummary<'_>) -> Vec<Measured> {
                     comparator: sign(before),
                     observed_at: instant(before.effective_at),
                 });
-                shown.push(Measured {
+                rendered.push(Measured {
                     before,
                     ..measured_value_to_api(*measure, value, seen.instant())
                 });
             }
         }
     }
-    shown
+    rendered
 }
 
 fn scores(seen: &PatientSummary<'_>) -> Vec<Score> {
@@ -189,13 +189,13 @@ fn records(seen: &PatientSummary<'_>) -> BTreeMap<String, Records> {
     for meta in seen.state.resources.values().filter(begun) {
         by_type.entry(meta.key.resource_type.as_str()).or_default().push(meta);
     }
-    let shown = by_type.into_iter().map(|(resource_type, mut metas)| {
+    let rendered = by_type.into_iter().map(|(resource_type, mut metas)| {
         let total = metas.len();
         metas.sort_by(|one, other| other.date.cmp(&one.date).then(one.key.cmp(&other.key)));
         let items = metas.into_iter().take(SUMMARY_ITEMS_MAX).map(record_item).collect();
         (resource_type.to_owned(), Records { total, items })
     });
-    shown.collect()
+    rendered.collect()
 }
 
 fn record_item(meta: &ResourceMeta) -> Record {
@@ -215,19 +215,19 @@ fn devices(seen: &PatientSummary<'_>) -> Vec<DeviceSince> {
     let joined = seen.state.links.values().flat_map(|link| &link.devices);
     let devices = seen.state.devices.iter().chain(joined);
     let measures = devices.filter(|(_, since)| seen.as_of.is_none_or(|at| **since <= at));
-    let shown = measures.map(|(device, since)| DeviceSince {
+    let rendered = measures.map(|(device, since)| DeviceSince {
         device: device.key().to_owned(),
         since: instant(*since),
     });
-    shown.collect()
+    rendered.collect()
 }
 
 fn links(seen: &PatientSummary<'_>) -> Vec<Link> {
-    let shown = seen.state.links.iter().map(|(retired, link)| Link {
+    let rendered = seen.state.links.iter().map(|(retired, link)| Link {
         retired: retired.key().to_owned(),
         since: instant(link.since),
         contributed_values: link.contributions.values().map(Series::len).sum(),
         source: link.provenance.source.as_str().to_owned(),
     });
-    shown.collect()
+    rendered.collect()
 }

@@ -30,9 +30,9 @@ use super::timeline_text::{ItemSource, items_of};
 pub(crate) async fn get_timeline(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(timeline(&app, &asked, &id)).await)
+    finish(Box::pin(timeline(&app, &head, &id)).await)
 }
 
 /// The order in which items are returned.
@@ -46,8 +46,8 @@ enum TimelineOrder {
 }
 
 impl TimelineOrder {
-    fn asked(asked: &RequestHead) -> Result<Self, ApiError> {
-        match asked.parameter("order") {
+    fn from_request(head: &RequestHead) -> Result<Self, ApiError> {
+        match head.parameter("order") {
             None => Ok(Self::Unsaid),
             Some("newest") => Ok(Self::Newest),
             Some("oldest") => Ok(Self::Oldest),
@@ -63,33 +63,33 @@ impl TimelineOrder {
     }
 }
 
-async fn timeline(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Timeline> {
-    asked.only(&["from", "to", "known-at", "limit", "order", "after", "of"])?;
-    let is_chart = match asked.parameter("of") {
+async fn timeline(app: &App, head: &RequestHead, id: &str) -> ApiResult<Timeline> {
+    head.only(&["from", "to", "known-at", "limit", "order", "after", "of"])?;
+    let is_chart = match head.parameter("of") {
         None | Some("all") => false,
         Some("chart") => true,
         Some(_) => return Err(ApiError::bad_request("parameter of must be all or chart")),
     };
-    let order = TimelineOrder::asked(asked)?;
+    let order = TimelineOrder::from_request(head)?;
     let wanted = HistoryQuery {
         direction: order.direction(),
-        from: time_parameter(asked, "from")?.unwrap_or(Timestamp::MIN),
-        to: time_parameter(asked, "to")?.unwrap_or(Timestamp::MAX),
-        known_at: time_parameter(asked, "known-at")?.unwrap_or(Timestamp::MAX),
-        after: after(app, asked).await?,
-        limit: asked.limit(TIMELINE_ITEMS_MAX, TIMELINE_ITEMS_MAX)?,
+        from: time_parameter(head, "from")?.unwrap_or(Timestamp::MIN),
+        to: time_parameter(head, "to")?.unwrap_or(Timestamp::MAX),
+        known_at: time_parameter(head, "known-at")?.unwrap_or(Timestamp::MAX),
+        after: after(app, head).await?,
+        limit: head.limit(TIMELINE_ITEMS_MAX, TIMELINE_ITEMS_MAX)?,
         shows: if is_chart { is_charted } else { |_| true },
         shows_part: if is_chart { is_part_charted } else { |_, _| true },
     };
-    let patient = patient_lookup::patient(app, asked, id, "timeline").await?;
-    let records = records(&app.gateway, asked, &patient).await?;
+    let patient = patient_lookup::patient(app, head, id, "timeline").await?;
+    let records = records(&app.gateway, head, &patient).await?;
     let mut page = history::page(&app.gateway, records, &wanted).await?;
     if order == TimelineOrder::Unsaid {
         page.items.reverse();
     }
     let items = page.items.iter().filter_map(|item| history_item_to_api(item, &patient)).collect();
     let next = match page.next {
-        Some(place) => Some(encode_page_token(app, asked, &place.to_bytes()).await?),
+        Some(place) => Some(encode_page_token(app, head, &place.to_bytes()).await?),
         None => None,
     };
     Ok(Timeline {
@@ -117,8 +117,8 @@ fn is_part_charted(event: &Event, part: u8) -> bool {
     result.is_none_or(|result| result.model == ScoreModel::News2)
 }
 
-async fn after(app: &App, asked: &RequestHead) -> Result<Option<HistoryPosition>, ApiError> {
-    let token = decode_page_token(app, asked).await?;
+async fn after(app: &App, head: &RequestHead) -> Result<Option<HistoryPosition>, ApiError> {
+    let token = decode_page_token(app, head).await?;
     token
         .map(|token| HistoryPosition::from_bytes(&token).ok_or_else(invalid_page_token))
         .transpose()
@@ -128,7 +128,7 @@ async fn after(app: &App, asked: &RequestHead) -> Result<Option<HistoryPosition>
 /// read.
 async fn records(
     gateway: &Gateway,
-    asked: &RequestHead,
+    head: &RequestHead,
     patient: &EntityId,
 ) -> Result<Vec<VisibleRecord>, ApiError> {
     let mut records = Vec::new();
@@ -143,8 +143,8 @@ async fn records(
         }
         // Read an empty interval, which returns no data but is authorised and audited.
         let read = Read::Timeline { from: Timestamp::MAX, to: Timestamp::MAX };
-        gateway.ask::<Patient>(&asked.caller, entity.clone(), Command::Read(read)).await?;
-        let (record, retired) = history::record(gateway, &asked.caller, entity.clone()).await?;
+        gateway.ask::<Patient>(&head.caller, entity.clone(), Command::Read(read)).await?;
+        let (record, retired) = history::record(gateway, &head.caller, entity.clone()).await?;
         waiting.extend(retired);
         records.push(record);
         seen.push(entity);
@@ -154,8 +154,8 @@ async fn records(
 
 fn history_item_to_api(item: &HistoryItem, patient: &EntityId) -> Option<TimelineItem> {
     let event = item.event()?;
-    let told = ItemSource::from(&item.row.record);
-    let mut parts = items_of(&told, std::slice::from_ref(event)).into_iter();
+    let item_source = ItemSource::from(&item.row.record);
+    let mut parts = items_of(&item_source, std::slice::from_ref(event)).into_iter();
     let shown = parts.nth(usize::from(item.place.part))?;
     let record = (item.record != *patient).then(|| item.record.key().to_owned());
     Some(TimelineItem { record, ..shown })

@@ -134,14 +134,12 @@ fn item(on: &ItemContext<'_>, event: &PatientEvent) -> Option<TimelineItem> {
         PatientEvent::ScoreRecorded { score } => score_item(on, &score.result(false)),
         PatientEvent::AlertRaised { alert } => raised_alert_item(on, alert),
         PatientEvent::AlertSuppressed { condition, trigger, .. } => {
-            let words =
-                format!("{}: triggered again, no new page", alert_condition_text(condition));
-            TimelineItem { value: decimal(*trigger), ..on.item("alert", words) }
+            let item = alert(condition, "triggered again, no new page");
+            TimelineItem { value: decimal(*trigger), ..item }
         }
         PatientEvent::AlertSeverityChanged { condition, severity, trigger, .. } => {
-            let words =
-                format!("{}: now {}", alert_condition_text(condition), severity_word(*severity));
-            TimelineItem { value: decimal(*trigger), ..on.item("alert", words) }
+            let text = format!("now {}", severity_word(*severity));
+            TimelineItem { value: decimal(*trigger), ..alert(condition, &text) }
         }
         PatientEvent::AlertCalmed { condition, .. } => {
             alert(condition, "a result below the threshold")
@@ -181,14 +179,21 @@ fn item(on: &ItemContext<'_>, event: &PatientEvent) -> Option<TimelineItem> {
         }
         PatientEvent::CorrectionRecorded { correction, .. } => correction_item(on, correction),
         PatientEvent::MonitoringStated { resource, plan, .. } => {
-            let (results, limits) = (plan.expected.len(), plan.limits.len());
-            let what = format!("expects {results} results at home and has {limits} limits");
-            on.item("resource", format!("{} {what}", resource.resource_type))
+            monitoring_item(on, &resource.resource_type, plan.expected.len(), plan.limits.len())
         }
         PatientEvent::ResourceMarked { resource, marks } => {
             on.item("access", describe_access_marks(resource, marks))
         }
     })
+}
+
+fn monitoring_item(
+    on: &ItemContext<'_>,
+    kind: &str,
+    results: usize,
+    limits: usize,
+) -> TimelineItem {
+    on.item("resource", format!("{kind} expects {results} results at home and has {limits} limits"))
 }
 
 fn correction_item(on: &ItemContext<'_>, correction: &Correction) -> TimelineItem {
@@ -206,8 +211,8 @@ fn describe_alert_handling(by: Option<&PrincipalId>, at: Timestamp, how: &AlertH
         AlertHandling::Unmuted => format!("unmuted{by}"),
         AlertHandling::Called => format!("the next step of the call list was notified{by}"),
         AlertHandling::Listed { steps } => {
-            let whom: Vec<&str> = steps.iter().map(|step| step.whom.as_str()).collect();
-            format!("will notify {}", whom.join(", then "))
+            let recipients: Vec<&str> = steps.iter().map(|step| step.whom.as_str()).collect();
+            format!("will notify {}", recipients.join(", then "))
         }
         AlertHandling::Told { delivered: true, .. } => {
             "the paging system accepted the page".to_owned()

@@ -27,15 +27,15 @@ use schema_types::audit::AuditDraft;
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_SECOND, Timestamp};
 
 /// `GET /api/v1/audit/unusual?at=`.
-pub(crate) async fn get_unusual(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(unusual(&app, &asked)).await)
+pub(crate) async fn get_unusual(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(unusual(&app, &head)).await)
 }
 
-async fn unusual(app: &App, asked: &RequestHead) -> ApiResult<UnusualList> {
-    asked.only(&["at", "after", "limit"])?;
+async fn unusual(app: &App, head: &RequestHead) -> ApiResult<UnusualList> {
+    head.only(&["at", "after", "limit"])?;
     let (gateway, now) = (&app.gateway, app.gateway.runtime.now());
-    let at = time_parameter(asked, "at")?.unwrap_or(now);
-    admit(app, asked, gateway.facility("audit"), "audit-unusual").await?;
+    let at = time_parameter(head, "at")?.unwrap_or(now);
+    admit(app, head, gateway.facility("audit"), "audit-unusual").await?;
     let east = east(gateway);
     let complete =
         gateway.runtime.update_access_statistics(&east, None, ANOMALY_RECORDS_MAX).await?;
@@ -54,11 +54,11 @@ async fn unusual(app: &App, asked: &RequestHead) -> ApiResult<UnusualList> {
     let mut findings = Vec::new();
     for (who, today) in busy {
         let before = days_before(&*snapshot, gateway, day, &who).await?;
-        let shown = find_anomalies(&today, &before).into_iter();
-        findings.extend(shown.map(|one| anomaly_to_api(&who, &one, before.len(), day, &east)));
+        let anomalies = find_anomalies(&today, &before).into_iter();
+        findings.extend(anomalies.map(|one| anomaly_to_api(&who, &one, before.len(), day, &east)));
     }
     findings.sort_by_key(place);
-    let (findings, next) = page_of(app, asked, findings, place).await?;
+    let (findings, next) = page_of(app, head, findings, place).await?;
     Ok(UnusualList { from: instant(from), to: instant(to), people, findings, next, complete })
 }
 
@@ -174,16 +174,16 @@ impl RecordFilter {
     /// Builds the filter from the `counted` and `outside` parameters.
     pub(super) async fn of(
         app: &App,
-        asked: &RequestHead,
+        head: &RequestHead,
         from: Timestamp,
     ) -> Result<Self, ApiError> {
-        let counted = match asked.parameter("counted") {
+        let counted = match head.parameter("counted") {
             None => None,
             Some("charts") => Some(AccessCategory::Chart),
             Some("denials") => Some(AccessCategory::Denial),
             Some(_) => return Err(ApiError::bad_request("counted must be charts or denials")),
         };
-        let outside = match (asked.parameter("outside"), asked.parameter("user")) {
+        let outside = match (head.parameter("outside"), head.parameter("user")) {
             (None, _) => None,
             (Some(_), None) => {
                 return Err(ApiError::bad_request("parameter outside requires parameter user"));

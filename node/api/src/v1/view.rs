@@ -20,31 +20,31 @@ use super::summary::{PatientSummary, summary};
 pub(crate) async fn get_patient(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(view(&app, &asked, &id)).await)
+    finish(Box::pin(view(&app, &head, &id)).await)
 }
 
-async fn view(app: &App, asked: &RequestHead, id: &str) -> ApiResult<PatientView> {
-    asked.only(&["as-of", "known-at"])?;
-    let Instants { as_of, known_at } = Instants::of(asked)?;
-    let patient = patient_lookup::patient(app, asked, id, "show").await?;
+async fn view(app: &App, head: &RequestHead, id: &str) -> ApiResult<PatientView> {
+    head.only(&["as-of", "known-at"])?;
+    let Instants { as_of, known_at } = Instants::of(head)?;
+    let patient = patient_lookup::patient(app, head, id, "show").await?;
     let read = match as_of.or(known_at) {
         None => Read::State,
         Some(at) => Read::AsOf { at },
     };
     let gateway = &app.gateway;
-    let reply = gateway.ask::<Patient>(&asked.caller, patient.clone(), Command::Read(read)).await?;
+    let reply = gateway.ask::<Patient>(&head.caller, patient.clone(), Command::Read(read)).await?;
     let now = gateway.runtime.now();
     let patient = &patient;
     if let Reply::State(state) = &reply {
         let (as_of, known_at, scores) = (None, None, None);
         return Ok(summary(&PatientSummary { patient, state, scores, as_of, known_at, now }));
     }
-    let state = past::state(gateway, &asked.caller, patient, known_at).await?;
+    let state = past::state(gateway, &head.caller, patient, known_at).await?;
     let scores = match as_of {
         None => None,
-        Some(at) => match past::ask(app, asked, patient, &state, Read::AsOf { at })? {
+        Some(at) => match past::ask(app, head, patient, &state, Read::AsOf { at })? {
             Reply::AsOf(view) => Some(view.scores),
             Reply::Done(_)
             | Reply::Stored { .. }

@@ -28,22 +28,22 @@ use super::quarantine::quarantine_item_to_api;
 pub(crate) async fn get_waiting(
     State(app): State<Arc<App>>,
     Path(id): Path<String>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(waiting(&app, &asked, &id)).await)
+    finish(Box::pin(waiting(&app, &head, &id)).await)
 }
 
-async fn waiting(app: &App, asked: &RequestHead, id: &str) -> ApiResult<QuarantineList> {
-    asked.only(&["after"])?;
+async fn waiting(app: &App, head: &RequestHead, id: &str) -> ApiResult<QuarantineList> {
+    head.only(&["after"])?;
     let gateway = &app.gateway;
-    let patient = patient_lookup::patient(app, asked, id, "waiting").await?;
+    let patient = patient_lookup::patient(app, head, id, "waiting").await?;
     let question = Command::Read(Read::State);
-    let reply = gateway.ask::<Patient>(&asked.caller, patient.clone(), question).await?;
+    let reply = gateway.ask::<Patient>(&head.caller, patient.clone(), question).await?;
     let Reply::State(state) = reply else { return unexpected() };
     let numbers = state.demographics.identifiers.iter().filter(|number| number.is_of_person());
-    let whom = PatientNames { key: patient.key(), numbers: numbers.collect() };
+    let patient_names = PatientNames { key: patient.key(), numbers: numbers.collect() };
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
-    let place = decode_page_token(app, asked).await?;
+    let place = decode_page_token(app, head).await?;
     let place = place.map(|place| <[u8; 8]>::try_from(place).map_err(|_| invalid_page_token()));
     let mut after = place.transpose()?.map(u64::from_be_bytes);
     let (mut items, mut looked_at) = (Vec::new(), 0);
@@ -53,10 +53,10 @@ async fn waiting(app: &App, asked: &RequestHead, id: &str) -> ApiResult<Quaranti
             if record.resolved_at.is_none() && quarantine::belongs_to_tenant(gateway, record) {
                 if looked_at >= QUARANTINE_SCANNED_MAX {
                     let next = after.map(|id| Bytes::copy_from_slice(&id.to_be_bytes()));
-                    return Ok(QuarantineList { items, next: next_page(app, asked, next).await? });
+                    return Ok(QuarantineList { items, next: next_page(app, head, next).await? });
                 }
                 looked_at += 1;
-                if whom.is_in(&quarantine::raw(&snapshot, record).await?) {
+                if patient_names.is_in(&quarantine::raw(&snapshot, record).await?) {
                     items.push(quarantine_item_to_api(record));
                 }
             }
@@ -139,15 +139,16 @@ mod tests {
             value: "4711".to_owned().into(),
             type_code: "MR".to_owned(),
         };
-        let whom = PatientNames { key: "NORTH.4711", numbers: vec![&number] };
-        let hl7 = |pid: &str| whom.is_in(format!("MSH|^~\\&|LAB\rPID|1||{pid}||X\r").as_bytes());
+        let patient_names = PatientNames { key: "NORTH.4711", numbers: vec![&number] };
+        let hl7 =
+            |pid: &str| patient_names.is_in(format!("MSH|^~\\&|LAB\rPID|1||{pid}||X\r").as_bytes());
         assert!(hl7("4711^^^NORTH^MR") && hl7("9~4711") && hl7("4711^^^NORTH&1.2&ISO"));
         assert!(!hl7("4711^^^SOUTH^MR") && !hl7("47110^^^NORTH") && !hl7(""));
-        assert!(whom.is_in(b"MSH$*~\\&$LAB\rPID$1$$4711***NORTH\r"));
-        let fhir = |json: &str| whom.is_in(json.as_bytes());
+        assert!(patient_names.is_in(b"MSH$*~\\&$LAB\rPID$1$$4711***NORTH\r"));
+        let fhir = |json: &str| patient_names.is_in(json.as_bytes());
         assert!(fhir(r#"{"subject": {"reference": "Patient/NORTH.4711"}}"#));
         assert!(fhir(r#"{"subject": {"identifier": {"system": "NORTH", "value": "4711"}}}"#));
         assert!(!fhir(r#"{"subject": {"reference": "Patient/NORTH.47110"}, "note": "4711"}"#));
-        assert!(!whom.is_in(b"\xff\xfe") && !whom.is_in(b""));
+        assert!(!patient_names.is_in(b"\xff\xfe") && !patient_names.is_in(b""));
     }
 }

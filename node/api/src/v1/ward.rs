@@ -39,20 +39,20 @@ const COLUMNS: &str = "key, room, bed, age, admitted_at, last_observed_at, news2
 pub(crate) async fn get_ward(
     State(app): State<Arc<App>>,
     Path((facility, ward)): Path<(String, String)>,
-    asked: RequestHead,
+    head: RequestHead,
 ) -> Response {
-    finish(Box::pin(show(&app, &asked, &facility, &ward)).await)
+    finish(Box::pin(show(&app, &head, &facility, &ward)).await)
 }
 
-async fn show(app: &App, asked: &RequestHead, facility: &str, ward: &str) -> ApiResult<Ward> {
-    asked.only(&["order", "late", "after", "limit"])?;
-    let order = PatientOrder::of(asked.parameter("order"))?;
-    let is_only_late = match asked.parameter("late") {
+async fn show(app: &App, head: &RequestHead, facility: &str, ward: &str) -> ApiResult<Ward> {
+    head.only(&["order", "late", "after", "limit"])?;
+    let order = PatientOrder::of(head.parameter("order"))?;
+    let is_only_late = match head.parameter("late") {
         None | Some("false") => false,
         Some("true") => true,
         Some(_) => return Err(ApiError::bad_request("late must be true or false")),
     };
-    let answer = run(app, asked, &ward_query(facility, ward)).await?;
+    let answer = run(app, head, &ward_query(facility, ward)).await?;
     let now = app.gateway.runtime.now();
     let places = answer.columns.iter().enumerate().map(|(place, column)| (&*column.name, place));
     let places: BTreeMap<&str, usize> = places.collect();
@@ -63,7 +63,7 @@ async fn show(app: &App, asked: &RequestHead, facility: &str, ward: &str) -> Api
     let late = beds.iter().filter(|one| one.is_late).count();
     beds.retain(|one| one.is_late || !is_only_late);
     beds.sort_by_cached_key(|one| one.place(order));
-    let (shown, next) = page_of(app, asked, beds, |one| one.place(order)).await?;
+    let (rendered, next) = page_of(app, head, beds, |one| one.place(order)).await?;
     Ok(Ward {
         facility: facility.to_owned(),
         ward: ward.to_owned(),
@@ -71,7 +71,7 @@ async fn show(app: &App, asked: &RequestHead, facility: &str, ward: &str) -> Api
         total,
         high,
         late,
-        patients: shown.iter().map(RankedPatient::to_ward_patient).collect(),
+        patients: rendered.iter().map(RankedPatient::to_ward_patient).collect(),
         next,
     })
 }
@@ -253,7 +253,7 @@ impl<'a> RankedPatient<'a> {
 
 /// Returns a key for natural sort order, so that bed 2 sorts before bed 14.
 fn natural_sort_key(name: &str) -> String {
-    let mut shown = String::new();
+    let mut rendered = String::new();
     let mut digits = String::new();
     for letter in name.chars().chain(['\0']) {
         if letter.is_ascii_digit() {
@@ -261,13 +261,13 @@ fn natural_sort_key(name: &str) -> String {
             continue;
         }
         if !digits.is_empty() {
-            shown.push_str(&format!("{:0>6}", std::mem::take(&mut digits)));
+            rendered.push_str(&format!("{:0>6}", std::mem::take(&mut digits)));
         }
         if letter != '\0' {
-            shown.push(letter);
+            rendered.push(letter);
         }
     }
-    shown
+    rendered
 }
 
 /// Parses the `news2_hours` column into the start time and score of each hour.
@@ -359,11 +359,11 @@ mod tests {
 
     #[test]
     fn previous_score_is_the_last_different_result() {
-        let told = |text| before(&hours(text, at(7)));
-        assert_eq!(told("6,,9,9"), (Some(6), Some(at(6))));
-        assert_eq!(told("9,,,9"), (None, Some(at(4))));
-        assert_eq!(told("9"), (None, None));
-        assert_eq!(told(""), (None, None));
+        let previous = |text| before(&hours(text, at(7)));
+        assert_eq!(previous("6,,9,9"), (Some(6), Some(at(6))));
+        assert_eq!(previous("9,,,9"), (None, Some(at(4))));
+        assert_eq!(previous("9"), (None, None));
+        assert_eq!(previous(""), (None, None));
     }
 
     #[test]

@@ -27,13 +27,13 @@ const NO_ID: &str = "Last-Event-ID is not the id of an event that was sent to yo
     omit it to start a new stream";
 
 /// Handles the request for an alert stream.
-pub(crate) async fn get_watch(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    watch(&app, &asked).await.unwrap_or_else(ApiError::into_json)
+pub(crate) async fn get_watch(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    watch(&app, &head).await.unwrap_or_else(ApiError::into_json)
 }
 
-async fn watch(app: &Arc<App>, asked: &RequestHead) -> Result<Response, ApiError> {
-    asked.only(&["scores"])?;
-    let scores = match asked.parameter("scores") {
+async fn watch(app: &Arc<App>, head: &RequestHead) -> Result<Response, ApiError> {
+    head.only(&["scores"])?;
+    let scores = match head.parameter("scores") {
         None | Some("false") => false,
         Some("true") => true,
         Some(_) => return Err(ApiError::bad_request("scores must be true or false")),
@@ -41,14 +41,14 @@ async fn watch(app: &Arc<App>, asked: &RequestHead) -> Result<Response, ApiError
     let place = Arc::clone(&app.watchers).try_acquire_owned();
     let place = place.map_err(|_| ApiError::overloaded("watchers", RETRY_AFTER_MS))?;
     // The stream starts empty. Each patient entity authorises and audits its own events.
-    let disclosure = begin_list(app, asked, app.gateway.facility("alerts"), "watch-alerts").await?;
+    let disclosure = begin_list(app, head, app.gateway.facility("alerts"), "watch-alerts").await?;
     disclosure.release(()).await?.into_inner();
-    let living = asked.identity.clone().zip(app.gateway.security.clone());
-    let after = resume_position(app, asked).await?;
-    let wanted = Watch { caller: asked.caller.clone(), scores, after };
+    let living = head.identity.clone().zip(app.gateway.security.clone());
+    let after = resume_position(app, head).await?;
+    let wanted = Watch { caller: head.caller.clone(), scores, after };
     let changes = alert_feed::watch(app.gateway.clone(), wanted);
     // The permit is released when the client disconnects and the stream is dropped.
-    let state = (changes, place, living, EventIds::new(app, asked));
+    let state = (changes, place, living, EventIds::new(app, head));
     let events = futures::stream::unfold(state, |(mut changes, place, living, mut marks)| {
         Box::pin(async move {
             let change = tokio::select! {
@@ -63,12 +63,12 @@ async fn watch(app: &Arc<App>, asked: &RequestHead) -> Result<Response, ApiError
 }
 
 /// Returns the position from which a reconnecting client resumes (`Last-Event-ID`).
-async fn resume_position(app: &App, asked: &RequestHead) -> Result<Option<FeedPosition>, ApiError> {
-    let Some(id) = asked.header(LAST_EVENT_ID).filter(|id| !id.is_empty()) else {
+async fn resume_position(app: &App, head: &RequestHead) -> Result<Option<FeedPosition>, ApiError> {
+    let Some(id) = head.header(LAST_EVENT_ID).filter(|id| !id.is_empty()) else {
         return Ok(None);
     };
     let no_id = || ApiError::bad_request(NO_ID);
-    let place = listing(app, asked)
+    let place = listing(app, head)
         .decode_token(id)
         .await
         .map_err(|error| if error.code == ErrorCode::BadRequest { no_id() } else { error })?;

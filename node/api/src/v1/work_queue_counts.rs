@@ -14,13 +14,13 @@ use schema_api::feed::StalledFeed;
 use super::me::may_read_for_any_purpose;
 
 /// `GET /api/v1/waiting`. The response contains only counts, so it is not audited.
-pub(crate) async fn get_waiting(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
-    finish(Box::pin(waiting(&app, &asked)).await)
+pub(crate) async fn get_waiting(State(app): State<Arc<App>>, head: RequestHead) -> Response {
+    finish(Box::pin(waiting(&app, &head)).await)
 }
 
-async fn waiting(app: &App, asked: &RequestHead) -> ApiResult<Waiting> {
-    asked.only(&[])?;
-    let (gateway, caller) = (&app.gateway, &asked.caller);
+async fn waiting(app: &App, head: &RequestHead) -> ApiResult<Waiting> {
+    head.only(&[])?;
+    let (gateway, caller) = (&app.gateway, &head.caller);
     let counted = app.counts.of(gateway).await?;
     let works_at: &[String] = match &caller.authority {
         Authority::Granted(grant) => &grant.facilities,

@@ -40,12 +40,12 @@ impl Elements {
             let name = field.strip_prefix('_').unwrap_or(field);
             let element = definition.and_then(|known| known.member(name)).map(|(known, _)| known);
             let is_mandatory = element.is_some_and(|element| element.min > 0);
-            let is_asked = |names: &&BTreeSet<String>| {
+            let is_requested = |names: &&BTreeSet<String>| {
                 names.contains(name) || element.is_some_and(|known| names.contains(known.name))
             };
             matches!(name, "resourceType" | "id" | "meta")
                 || is_mandatory
-                || wanted.iter().any(is_asked)
+                || wanted.iter().any(is_requested)
         });
         let tag = json!({ "system": SUBSETTED.0, "code": SUBSETTED.1 });
         if let Some(meta) = fields.entry("meta").or_insert_with(|| json!({})).as_object_mut()
@@ -68,12 +68,12 @@ mod tests {
             "valueString": "y", "_valueString": {}, "note": [{ "text": "z" }],
         });
         let names = ["Observation.value", "Patient.note"].map(str::to_owned);
-        let shown = Elements::read(&names).of(resource.clone());
-        let left: Vec<&String> = shown.as_object().unwrap().keys().collect();
+        let subset = Elements::read(&names).of(resource.clone());
+        let left: Vec<&String> = subset.as_object().unwrap().keys().collect();
         let expected =
             ["resourceType", "id", "status", "code", "valueString", "_valueString", "meta"];
         assert_eq!(left, expected);
-        assert_eq!(shown["meta"]["tag"][0]["code"], "SUBSETTED");
+        assert_eq!(subset["meta"]["tag"][0]["code"], "SUBSETTED");
         assert_eq!(Elements::read(&["Patient.note".to_owned()]).of(resource.clone()), resource);
     }
 }

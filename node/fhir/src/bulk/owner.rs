@@ -112,8 +112,8 @@ impl Exporter {
                     return Ok(None);
                 }
                 let runtime = &self.gateway.runtime;
-                let asking = self.caller.access_request();
-                let labels = runtime.withheld_labels::<Patient>(asking, (owner, &state));
+                let requester = self.caller.access_request();
+                let labels = runtime.withheld_labels::<Patient>(requester, (owner, &state));
                 withheld = Withheld::of(&state, &labels);
                 OwnerState::Patient(Box::new(state))
             }
@@ -160,7 +160,7 @@ impl Exporter {
         exported: &Exported,
         owner: &EntityId,
     ) -> Result<Option<Value>, SubmitError> {
-        let shown = match exported {
+        let rendered = match exported {
             Exported::Stored(one) => stored::to_client_json(one, owner)?,
             Exported::Person(person) => Some(person.clone()),
         };
@@ -168,10 +168,10 @@ impl Exporter {
             self.filters
                 .matches_resource(resource["resourceType"].as_str().unwrap_or_default(), resource)
         };
-        let shown = shown.filter(is_wanted);
+        let rendered = rendered.filter(is_wanted);
         let purpose = &self.caller.purpose;
-        let shown = shown.map(|resource| stored::for_purpose(resource, purpose));
-        Ok(shown.map(|resource| self.elements.of(resource)))
+        let rendered = rendered.map(|resource| stored::for_purpose(resource, purpose));
+        Ok(rendered.map(|resource| self.elements.of(resource)))
     }
 }
 
@@ -209,8 +209,8 @@ impl OwnerReader {
                     .await
                     .map_err(failure)?
             {
-                let who = (&exporter.gateway, &exporter.caller);
-                let stored = guard::disclose_stored(who, &self.owner, stored).await?;
+                let (gateway, caller) = (&exporter.gateway, &exporter.caller);
+                let stored = guard::disclose_stored(gateway, caller, &self.owner, stored).await?;
                 found.extend(stored.map(|stored| Exported::Stored(Box::new(stored))));
             }
         }
@@ -233,18 +233,18 @@ impl OwnerReader {
         if let Some(is_allowed) = self.allowed.get(resource_type) {
             return *is_allowed;
         }
-        let (runtime, asking) = (&exporter.gateway.runtime, exporter.caller.access_request());
+        let (runtime, requester) = (&exporter.gateway.runtime, exporter.caller.access_request());
         let (owner, of) = (&self.owner, resource_type);
         let operation = format!("fhir-search {of}");
         let is_allowed = match &self.state {
             OwnerState::Patient(state) => {
-                runtime.may_read::<Patient>(asking, (owner, state), &operation)
+                runtime.may_read::<Patient>(requester, (owner, state), &operation)
             }
             OwnerState::Device(state) => {
-                runtime.may_read::<Device>(asking, (owner, state), &operation)
+                runtime.may_read::<Device>(requester, (owner, state), &operation)
             }
             OwnerState::Facility(state) => {
-                runtime.may_read::<Facility>(asking, (owner, state), &operation)
+                runtime.may_read::<Facility>(requester, (owner, state), &operation)
             }
         };
         self.allowed.insert(of.to_owned(), is_allowed);
@@ -274,8 +274,7 @@ impl OwnerReader {
         let known = &exporter.known.authorities;
         let learned_at =
             read::last_recorded_at(snapshot, &self.owner).await?.min(exporter.job.at());
-        let version = (then.sequence, learned_at);
-        let person = read::person(self.owner.key(), &then.state, version, known);
+        let person = read::person(self.owner.key(), &then.state, then.sequence, learned_at, known);
         let is_new = request.is_since(person.updated_at);
         let in_scope = exporter.scopes.permits(&self.owner, &person.resource, SEARCH).await;
         Ok((is_new && in_scope.map_err(failure)?).then_some(Exported::Person(person.resource)))

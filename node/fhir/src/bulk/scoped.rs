@@ -36,19 +36,19 @@ pub(super) async fn restrict(
 /// Returns an export if the caller started it and may still access it.
 pub(super) async fn own_export(
     gateway: &Gateway,
-    asked: &RequestHead,
+    head: &RequestHead,
     id: &str,
 ) -> Result<ExportJob, ApiError> {
-    let job: ExportJob = load_own_job(gateway, asked, id).await?;
+    let job: ExportJob = load_own_job(gateway, head, id).await?;
     // An app is bound to one purpose of use. Other clients need not repeat the purpose of the
     // export.
-    let app = asked.identity.as_ref().and_then(|identity| identity.app.as_ref());
+    let app = head.identity.as_ref().and_then(|identity| identity.app.as_ref());
     if app.is_none_or(|app| app.purpose == job.purpose)
-        && job.authority.as_ref().is_none_or(|earlier| includes(&asked.caller, earlier))
+        && job.authority.as_ref().is_none_or(|earlier| includes(&head.caller, earlier))
     {
         return Ok(job);
     }
-    let scopes = Scopes::of(gateway, &asked.caller);
+    let scopes = Scopes::of(gateway, &head.caller);
     Err(scopes.deny(None, "Bundle", SEARCH, "all of this export").await)
 }
 

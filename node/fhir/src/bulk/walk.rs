@@ -126,7 +126,7 @@ async fn members(
     let group = query::resource(&*snapshot, &owner, "Group", id, Some(version)).await?;
     let group = group.as_ref().and_then(stored::json).ok_or_else(missing)?;
     let key = key_of(&group);
-    let group = Box::pin(guard::visible((gateway, caller), &owner, &key, group)).await?;
+    let group = Box::pin(guard::visible(gateway, caller, &owner, &key, group)).await?;
     let group = group.ok_or_else(missing)?;
     let members = group["member"].as_array().into_iter().flatten();
     let present = members.filter(|member| member["inactive"] != true);

@@ -148,14 +148,14 @@ impl<'a> QueryExecutor<'a> {
             let selected = self.filtered(focus, field, selected)?;
             return self.put(focus, field, selected, shape).await;
         }
-        let Some(asked) = ResourceLookup::of(name) else {
+        let Some(lookup) = ResourceLookup::of(name) else {
             return Err(invalid_query(format!(
                 "{} has no field with the requested name",
                 focus.of
             )));
         };
         self.has_looked.store(true, Ordering::Relaxed);
-        self.found(focus, field, asked, shape).await
+        self.found(focus, field, lookup, shape).await
     }
 
     /// Adds a slot for a field to the response object and returns its response key.
@@ -337,7 +337,7 @@ impl<'a> QueryExecutor<'a> {
         &self,
         focus: Focus<'_>,
         field: &Field<'static, String>,
-        asked: ResourceLookup,
+        lookup: ResourceLookup,
         shape: &mut Shape,
     ) -> Result<(), ApiError> {
         let mut pairs = Vec::new();
@@ -363,7 +363,7 @@ impl<'a> QueryExecutor<'a> {
                  resource",
             ));
         }
-        let (mut found, is_list) = match asked {
+        let (mut found, is_list) = match lookup {
             ResourceLookup::One(of) => {
                 let id = pairs.iter().find(|(name, _)| name == "id" || name == "_id");
                 let (_, id) = id.ok_or_else(|| {
@@ -468,7 +468,7 @@ fn slice_of(value: &Value, of: &str, path: &str, index: usize) -> Result<String,
     match found.first() {
         None => Ok(String::new()),
         Some(Item::Node(node)) => text(node.value).ok_or_else(unreadable),
-        Some(Item::String(shown)) => Ok(shown.to_string()),
+        Some(Item::String(selected)) => Ok(selected.to_string()),
         Some(_) => Err(unreadable()),
     }
 }

@@ -8,17 +8,19 @@ use std::time::Duration;
 use actors_runtime::SubmitError;
 use node_gateway::context::Caller;
 use node_gateway::error::ApiError;
+use node_repository::bundle::responses::EntryResult;
 use node_repository::media_type::FHIR_JSON;
 use node_repository::rejection::{RequestTarget, keep};
 use node_rest::app::App;
+use schema_fhir::FhirError;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{MessageDigest, SourceId};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::lines::Line;
 use crate::body::RawWrite;
-use crate::write::process_write;
+use crate::write::process_bundle;
 
 /// Maximum number of rejected lines listed in a response (LIM-1). Further lines are still counted
 /// and quarantined.
@@ -106,10 +108,10 @@ impl Importer {
             match serde_json::from_slice::<Head>(&line.text) {
                 Ok(Head { resource_type: Some(of), id }) => sound.push((line, of, id)),
                 Ok(_) | Err(_) => {
-                    let words = "the line is not a FHIR resource in JSON";
-                    let error = ApiError::new(ErrorCode::FhirSyntax, words);
+                    let description = "the line is not a FHIR resource in JSON";
+                    let error = ApiError::new(ErrorCode::FhirSyntax, description);
                     self.quarantine(&line.text, error).await?;
-                    counted.record_rejection((input, line.number), words.to_owned());
+                    counted.record_rejection((input, line.number), description.to_owned());
                 }
             }
         }
@@ -120,7 +122,7 @@ impl Importer {
                 continue;
             }
             match self.send(&part).await {
-                Ok(answer) => self.count(input, &part, &answer, counted).await?,
+                Ok(results) => self.count(input, &part, &results, counted).await?,
                 Err(error) if !error.concerns_content() => return Err(error),
                 Err(error) if part.len() == 1 => {
                     let line = part.first().map_or(0, |(line, _, _)| line.number);
@@ -139,7 +141,10 @@ impl Importer {
     }
 
     /// Submits one batch, retrying while the node is overloaded.
-    async fn send(&self, part: &[(Line, String, Option<String>)]) -> Result<Value, ApiError> {
+    async fn send(
+        &self,
+        part: &[(Line, String, Option<String>)],
+    ) -> Result<Vec<EntryResult>, ApiError> {
         let raw = batch(part);
         let key = self
             .key
@@ -158,28 +163,24 @@ impl Importer {
             is_cut: false,
         };
         let mut tries = 0;
-        let response = loop {
-            match Box::pin(process_write(&self.app, sent.clone(), &self.base_url)).await {
+        loop {
+            match Box::pin(process_bundle(&self.app, &sent, &self.base_url)).await {
                 Err(error) if error.code == ErrorCode::Overloaded && tries < TRIES_MAX => {
                     tries += 1;
                     let pause = error.retry_after_ms.unwrap_or(100);
                     tokio::time::sleep(Duration::from_millis(pause)).await;
                 }
-                answered => break answered?,
+                result => return Ok(result?.entries),
             }
-        };
-        let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
-        let body = body.map_err(|_| SubmitError::OutcomeUnknown)?;
-        let answer = serde_json::from_slice(&body);
-        Ok(answer.map_err(|_| SubmitError::OutcomeUnknown)?)
+        }
     }
 
     /// Writes rejected input to the quarantine.
     async fn quarantine(&self, raw: &[u8], error: ApiError) -> Result<(), ApiError> {
         let source = SourceId::new(format!("fhir:{}", self.caller.principal));
         let target = RequestTarget::new("POST", "/fhir").at(&self.base_url);
-        let (gateway, raw) = (&self.app.gateway, (raw, FHIR_JSON));
-        let error = keep(gateway, &self.caller, &source, &target, raw, error).await;
+        let gateway = &self.app.gateway;
+        let error = keep(gateway, &self.caller, &source, &target, raw, FHIR_JSON, error).await;
         if error.quarantine.is_none() { Err(error) } else { Ok(()) }
     }
 
@@ -189,33 +190,34 @@ impl Importer {
         &self,
         input: usize,
         part: &[(Line, String, Option<String>)],
-        answer: &Value,
+        results: &[EntryResult],
         counted: &mut ImportCounts,
     ) -> Result<(), ApiError> {
-        for (index, entry) in part.iter().enumerate() {
+        if results.len() < part.len() {
+            return Err(SubmitError::OutcomeUnknown.into());
+        }
+        for (entry, result) in part.iter().zip(results) {
             let (line, of, _) = entry;
-            let response = &answer["entry"][index]["response"];
-            let status = response["status"].as_str().unwrap_or_default();
-            if status.starts_with('2') {
+            let EntryResult::Rejected(rejection) = result else {
                 *counted.types.entry(of.clone()).or_default() += 1;
                 continue;
-            }
-            let issue = &response["outcome"]["issue"][0];
-            let words = issue["diagnostics"].as_str().or_else(|| issue["details"]["text"].as_str());
-            let words = words.unwrap_or(status);
-            let code = words.split([' ', ':']).next().and_then(ErrorCode::from_text);
-            let Some(code) = code else { return Err(SubmitError::OutcomeUnknown.into()) };
-            let error = ApiError::new(code, format!("line {}: {words}", line.number));
+            };
+            let problem =
+                rejection.problems.first().cloned().unwrap_or_else(|| {
+                    FhirError::new(rejection.code, "", rejection.message.clone())
+                });
+            let (code, reason) = (problem.code, problem.to_string());
+            let error = ApiError::new(code, format!("line {}: {reason}", line.number));
             if error.status >= 500 || error.status == 429 {
                 return Err(error);
             }
             if !error.concerns_content() && code != ErrorCode::AccessDenied {
                 // Batch processing quarantines only entries with invalid content, so quarantine
                 // this entry here.
-                let error = ApiError::new(ErrorCode::FhirBundle, words);
+                let error = ApiError::new(ErrorCode::FhirBundle, &reason);
                 self.quarantine(&batch(std::slice::from_ref(entry)), error).await?;
             }
-            counted.record_rejection((input, line.number), words.to_owned());
+            counted.record_rejection((input, line.number), reason);
         }
         Ok(())
     }

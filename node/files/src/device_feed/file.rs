@@ -39,12 +39,13 @@ pub(crate) async fn ingest_device_file(
     caller: &Caller,
     file: &InputFile,
 ) -> Result<IngestedFile, ApiError> {
-    let (mut taken, mut devices) = (IngestedFile::default(), Window::new());
+    let (mut ingested, mut devices) = (IngestedFile::default(), Window::new());
     let (mut digest, mut observations) = (MessageDigest::default(), 0);
     let recorded = MessageFile::new(&file.bytes);
     for RecordedMessage { place, text, message } in recorded.messages() {
         if observations >= WINDOW_OBSERVATIONS {
-            ingest_window(gateway, caller, file, std::mem::take(&mut devices), &mut taken).await?;
+            ingest_window(gateway, caller, file, std::mem::take(&mut devices), &mut ingested)
+                .await?;
             observations = 0;
         }
         match message {
@@ -53,7 +54,7 @@ pub(crate) async fn ingest_device_file(
                     left.place = format!("{place}.{}", left.place);
                     left
                 });
-                taken.left.extend(left);
+                ingested.left.extend(left);
                 let raw = Bytes::from(text.into_exposed());
                 if message.part == 0 {
                     digest = MessageDigest::of(&raw);
@@ -62,18 +63,18 @@ pub(crate) async fn ingest_device_file(
                 let batches = devices.entry(message.device.clone()).or_default();
                 batches.push((place, (raw, digest), message));
             }
-            Err(left) => taken.left.push(left),
+            Err(left) => ingested.left.push(left),
         }
     }
-    ingest_window(gateway, caller, file, devices, &mut taken).await?;
-    match taken.left.first() {
-        Some(left) if taken.resources.is_empty() => {
+    ingest_window(gateway, caller, file, devices, &mut ingested).await?;
+    match ingested.left.first() {
+        Some(left) if ingested.resources.is_empty() => {
             Err(schema_fhir::FhirError::new(left.code, &left.place, left.reason.clone()).into())
         }
-        None if taken.resources.is_empty() => {
+        None if ingested.resources.is_empty() => {
             Err(ApiError::new(ErrorCode::FileMissing, "the file contains no device message"))
         }
-        Some(_) | None => Ok(taken),
+        Some(_) | None => Ok(ingested),
     }
 }
 
@@ -82,12 +83,12 @@ async fn ingest_window(
     caller: &Caller,
     file: &InputFile,
     devices: Window,
-    taken: &mut IngestedFile,
+    ingested: &mut IngestedFile,
 ) -> Result<(), ApiError> {
     let work = devices.into_values().map(|messages| async move {
         let mut done = Vec::new();
-        for (place, raw, message) in messages {
-            let one = ingest_with_backoff(gateway, caller, file, &message, raw).await;
+        for (place, (raw, digest), message) in messages {
+            let one = ingest_with_backoff(gateway, caller, file, &message, raw, digest).await;
             done.push((place, one));
         }
         done
@@ -96,9 +97,9 @@ async fn ingest_window(
     while let Some(done) = work.next().await {
         for (place, one) in done {
             match one {
-                Ok(one) => taken.resources.extend(ingested_resources(&place, one)),
+                Ok(one) => ingested.resources.extend(ingested_resources(&place, one)),
                 Err(error) if error.concerns_content() => {
-                    taken.left.push(SkippedItem::new(error.code, place, error.message));
+                    ingested.left.push(SkippedItem::new(error.code, place, error.message));
                 }
                 Err(error) => return Err(error),
             }
@@ -114,35 +115,36 @@ async fn ingest_with_backoff(
     caller: &Caller,
     file: &InputFile,
     message: &DeviceMessage,
-    (raw, digest): (Bytes, MessageDigest),
+    raw: Bytes,
+    digest: MessageDigest,
 ) -> Result<IngestedMessage, ApiError> {
     let mut tries = 0;
     loop {
         let (raw, at) = (raw.clone(), gateway.runtime.now());
         let received = Received { raw, digest, at, delay: Delay::Unknown };
         let device = gateway.device(&message.device);
-        let taken = match gateway.shared.get::<DeviceRates>().admit(gateway, &device) {
+        let ingested = match gateway.shared.get::<DeviceRates>().admit(gateway, &device) {
             Ok(()) => ingest_batch(gateway, caller, &file.source, message, &received).await,
             Err(error) => Err(error),
         };
-        match taken {
+        match ingested {
             Err(error) if error.code == ErrorCode::Overloaded && tries < TRIES_MAX => {
                 tries += 1;
                 let wait_ms = error.retry_after_ms.unwrap_or(100);
                 tokio::time::sleep(std::time::Duration::from_millis(wait_ms)).await;
             }
-            taken => return taken,
+            ingested => return ingested,
         }
     }
 }
 
 fn ingested_resources(
     place: &str,
-    taken: IngestedMessage,
+    ingested: IngestedMessage,
 ) -> impl Iterator<Item = IngestedResource> + use<> {
-    let change = if taken.is_repeat { Change::None } else { Change::Created };
+    let change = if ingested.is_repeat { Change::None } else { Change::Created };
     let place = place.to_owned();
-    taken.observations.into_iter().map(move |id| {
+    ingested.observations.into_iter().map(move |id| {
         let reference = format!("Observation/{id}");
         IngestedResource { reference, place: place.clone(), change, body: Phi::default() }
     })

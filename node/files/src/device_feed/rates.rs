@@ -64,7 +64,7 @@ mod tests {
         let taken = (0..100).filter(|_| rates.count(&device("a"), 0, 60).is_ok()).count();
         assert_eq!(taken, 60);
         assert_eq!(rates.count(&device("a"), 0, 60), Err(MICROS_PER_SECOND));
-        assert_eq!(rates.count(&device("b"), 0, 60), Ok(()), "others have room");
+        assert_eq!(rates.count(&device("b"), 0, 60), Ok(()), "other devices are not limited");
         assert_eq!(rates.count(&device("a"), MICROS_PER_SECOND, 60), Ok(()));
         assert!(rates.count(&device("a"), MICROS_PER_SECOND, 60).is_err());
     }

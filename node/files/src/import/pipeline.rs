@@ -83,11 +83,12 @@ async fn ingest_by_format(
 pub async fn dry_run_file(
     gateway: &Gateway,
     caller: &Caller,
-    (file, mapping): (&InputFile, Option<&str>),
+    file: &InputFile,
+    mapping: Option<&str>,
 ) -> Result<IngestedFile, ApiError> {
     check(gateway, caller, file).await?;
     audit_read_access(gateway, caller, (gateway.directory("Bundle"), "try-file")).await?;
-    let mut taken = IngestedFile::default();
+    let mut ingested = IngestedFile::default();
     let mut budget = Budget::for_input(file.bytes.len());
     for part in read_file(gateway, file, mapping).await? {
         let part = part?;
@@ -96,13 +97,13 @@ pub async fn dry_run_file(
             .map_err(|over| unreadable_file_error(&over.into()))?;
         let snapshot = gateway.runtime.snapshot().await?;
         match transaction(gateway, &*snapshot, &part, &sent(gateway, file, &part)).await {
-            Ok(made) => taken.resources.extend(made.resources),
+            Ok(prepared) => ingested.resources.extend(prepared.resources),
             Err(error) if !error.concerns_content() => return Err(error),
-            Err(error) => taken.left.push(skipped_part(&error, &part)),
+            Err(error) => ingested.left.push(skipped_part(&error, &part)),
         }
-        taken.left.extend(part.left);
+        ingested.left.extend(part.left);
     }
-    Ok(taken)
+    Ok(ingested)
 }
 
 /// Replays a file from quarantine. If it is rejected again, it is not quarantined a second time.
@@ -125,7 +126,7 @@ pub async fn replay(gateway: &Gateway, caller: &Caller, file: &InputFile) -> Res
     for part in parts {
         let part = &part?;
         left.extend(part.left.iter().cloned());
-        Box::pin(store(gateway, caller, file, (part, false))).await?;
+        Box::pin(store(gateway, caller, file, part, false)).await?;
     }
     left.first().map_or(Ok(()), |first| Err(skipped_items_error(first, left.len())))
 }
@@ -158,10 +159,10 @@ async fn ingest_each_part(
     parts: FileParts,
 ) -> Result<IngestedFile, ApiError> {
     check(gateway, caller, file).await?;
-    let (mut taken, mut first) = (IngestedFile::default(), None);
+    let (mut ingested, mut first) = (IngestedFile::default(), None);
     for part in parts {
         let part = &part?;
-        match Box::pin(store(gateway, caller, file, (part, true))).await {
+        match Box::pin(store(gateway, caller, file, part, true)).await {
             Ok(stored) => {
                 // A batch quarantines only entries with invalid content, so conflicts are
                 // quarantined here.
@@ -170,39 +171,39 @@ async fn ingest_each_part(
                 if let Some(SkippedItem { place, reason, .. }) = conflict.filter(|_| !is_kept) {
                     let error = error_at_position(ErrorCode::FileValue, place, reason.clone());
                     let error = keep(gateway, caller, file, part_bytes(file, part), error).await;
-                    taken.quarantined.push(quarantine_item_id(&error)?);
+                    ingested.quarantined.push(quarantine_item_id(&error)?);
                 }
-                taken.resources.extend(stored.resources);
-                taken.left.extend(stored.left);
-                taken.quarantined.extend(stored.quarantined);
+                ingested.resources.extend(stored.resources);
+                ingested.left.extend(stored.left);
+                ingested.quarantined.extend(stored.quarantined);
             }
             Err(error) if !error.concerns_content() => return Err(error),
             Err(error) => {
                 let error = keep(gateway, caller, file, part_bytes(file, part), error).await;
-                taken.quarantined.push(quarantine_item_id(&error)?);
-                taken.left.push(skipped_part(&error, part));
+                ingested.quarantined.push(quarantine_item_id(&error)?);
+                ingested.left.push(skipped_part(&error, part));
                 first.get_or_insert(error);
             }
         }
         if let Some(left) = part.left.first() {
             let error = skipped_items_error(left, part.left.len());
             let error = keep(gateway, caller, file, part_bytes(file, part), error).await;
-            taken.quarantined.push(quarantine_item_id(&error)?);
-            taken.left.extend(part.left.iter().cloned());
+            ingested.quarantined.push(quarantine_item_id(&error)?);
+            ingested.left.extend(part.left.iter().cloned());
             first.get_or_insert(error);
         }
     }
-    taken.quarantined.sort_unstable();
-    taken.quarantined.dedup();
-    if taken.resources.is_empty() {
+    ingested.quarantined.sort_unstable();
+    ingested.quarantined.dedup();
+    if ingested.resources.is_empty() {
         if let Some(error) = first {
             return Err(error);
         }
         audit_read_access(gateway, caller, (gateway.directory("Bundle"), "file")).await?;
     }
-    let came = Arrival { kind: file.format.as_str(), ..Arrival::default() };
-    traffic::record_client_arrival(gateway, caller, file.source.as_str(), &came);
-    Ok(taken)
+    let arrival = Arrival { kind: file.format.as_str(), ..Arrival::default() };
+    traffic::record_client_arrival(gateway, caller, file.source.as_str(), &arrival);
+    Ok(ingested)
 }
 
 /// Ingests a file of device messages. They identify no patient; each device determines the patient
@@ -216,18 +217,18 @@ async fn ingest_device_messages(
     if let Err(error) = test_data::check_source(gateway, &file.source).await {
         return Err(keep(gateway, caller, file, &file.bytes, error).await);
     }
-    let mut taken = match device_feed::ingest_device_file(gateway, caller, file).await {
-        Ok(taken) => taken,
+    let mut ingested = match device_feed::ingest_device_file(gateway, caller, file).await {
+        Ok(ingested) => ingested,
         Err(error) => return Err(keep(gateway, caller, file, &file.bytes, error).await),
     };
-    if let Some(left) = taken.left.first() {
-        let error = skipped_items_error(left, taken.left.len());
+    if let Some(left) = ingested.left.first() {
+        let error = skipped_items_error(left, ingested.left.len());
         let error = keep(gateway, caller, file, &file.bytes, error).await;
-        taken.quarantined.push(quarantine_item_id(&error)?);
+        ingested.quarantined.push(quarantine_item_id(&error)?);
     }
-    let came = Arrival { kind: file.format.as_str(), ..Arrival::default() };
-    traffic::record_client_arrival(gateway, caller, file.source.as_str(), &came);
-    Ok(taken)
+    let arrival = Arrival { kind: file.format.as_str(), ..Arrival::default() };
+    traffic::record_client_arrival(gateway, caller, file.source.as_str(), &arrival);
+    Ok(ingested)
 }
 
 /// Denies access if the caller may not write resources.
@@ -235,7 +236,7 @@ async fn check(gateway: &Gateway, caller: &Caller, file: &InputFile) -> Result<(
     let operation = format!("file {}", file.format.as_str());
     let entity = gateway.directory("Bundle");
     let may = gateway.is_allowed(caller, AuditAction::Create, (&entity, &operation));
-    check_purpose_and(may, gateway, caller, (entity, &operation)).await
+    check_purpose_and(may, gateway, caller, entity, &operation).await
 }
 
 /// Reads a file using its source's configuration. If `mapping` is set, it replaces the source's own
@@ -293,10 +294,11 @@ async fn store(
     gateway: &Gateway,
     caller: &Caller,
     file: &InputFile,
-    what: (&Part, bool),
+    part: &Part,
+    quarantines_rejected: bool,
 ) -> Result<IngestedFile, ApiError> {
     for _ in 1..CONFLICT_ATTEMPTS_MAX {
-        match Box::pin(try_to_store(gateway, caller, file, what)).await {
+        match Box::pin(try_to_store(gateway, caller, file, part, quarantines_rejected)).await {
             // Retry, because the actor's identity check saw a newer record than the gateway did.
             Err(error)
                 if matches!(
@@ -306,7 +308,7 @@ async fn store(
             stored => return stored,
         }
     }
-    Box::pin(try_to_store(gateway, caller, file, what)).await
+    Box::pin(try_to_store(gateway, caller, file, part, quarantines_rejected)).await
 }
 
 /// Stores one part atomically. If some of its content is rejected, stores the valid remainder as a
@@ -315,40 +317,39 @@ async fn try_to_store(
     gateway: &Gateway,
     caller: &Caller,
     file: &InputFile,
-    (part, keeps_refused): (&Part, bool),
+    part: &Part,
+    quarantines_rejected: bool,
 ) -> Result<IngestedFile, ApiError> {
     let raw = Bytes::copy_from_slice(part_bytes(file, part));
     let sent = sent(gateway, file, part);
-    let received_at = sent.received_at;
     let snapshot = gateway.runtime.snapshot().await?;
-    let made = transaction(gateway, &*snapshot, part, &sent).await?;
+    let prepared = transaction(gateway, &*snapshot, part, &sent).await?;
     drop(snapshot);
-    let mut resources = made.resources;
+    let mut resources = prepared.resources;
     // Only a dry run returns bodies. For a large file they would use too much memory.
     resources.iter_mut().for_each(|one| one.body = Phi::default());
-    let Some(body) = made.bundle.map(|bundle| Bytes::from(bundle.to_string())) else {
+    let Some(mut converted) = prepared.bundle.map(Arc::new) else {
         return Ok(IngestedFile { resources, ..IngestedFile::default() });
     };
-    let origin = (file.source.clone(), raw);
-    let exchange = |body: Bytes| {
-        let (source, raw) = origin.clone();
-        let sent = (source, sent.message, received_at);
-        let exchange = Exchange::internal(gateway, caller, sent, (raw, body));
-        Exchange {
-            keeps_refused,
-            subjects: made.subjects.clone(),
-            patience: Backoff::of_bundle(),
-            ..exchange
-        }
+    let exchange = || Exchange {
+        quarantines_rejected,
+        subjects: prepared.subjects.clone(),
+        backoff: Backoff::of_bundle(),
+        ..Exchange::internal(
+            gateway,
+            caller,
+            file.source.clone(),
+            sent.message,
+            sent.received_at,
+            raw.clone(),
+        )
     };
-    let processed = match Box::pin(bundle::process(&exchange(body.clone()))).await {
+    let result = Box::pin(bundle::process_converted(&exchange(), Arc::clone(&converted))).await;
+    let processed = match result {
         Err(error) if error.code == ErrorCode::PatientMismatch => return Err(error),
-        Err(error) if error.concerns_content() && keeps_refused => {
-            let batch = schema_budget::json::parse_unchecked(&body).map(|mut bundle| {
-                bundle["type"] = json!("batch");
-                Bytes::from(bundle.to_string())
-            });
-            Box::pin(bundle::process(&exchange(batch.map_err(|_| error)?))).await?
+        Err(error) if error.concerns_content() && quarantines_rejected => {
+            Arc::make_mut(&mut converted)["type"] = json!("batch");
+            Box::pin(bundle::process_converted(&exchange(), converted)).await?
         }
         processed => processed?,
     };

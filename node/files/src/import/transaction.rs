@@ -134,18 +134,18 @@ pub(super) async fn transaction(
                 DraftComparison::Settled => Change::None,
             };
         }
-        let taken = IngestedResource {
+        let ingested = IngestedResource {
             reference: format!("{}/{}", one.draft.resource_type(), one.id),
             place: one.draft.place.clone(),
             change,
             body: resource.clone().into(),
         };
         if change == Change::None {
-            settled.push(taken);
+            settled.push(ingested);
             continue;
         }
         entries.push(entry(one, resource, part.stated_at));
-        written.push(taken);
+        written.push(ingested);
     }
     let subjects = named.iter().filter_map(|one| one.person.as_ref()?.subject.clone()).collect();
     if entries.is_empty() {

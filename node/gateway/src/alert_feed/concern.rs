@@ -16,26 +16,26 @@ pub(super) enum Concern {
     /// The details or the visibility of the alerts may have changed.
     Details,
     /// An alert was raised, resolved, escalated or handled.
-    News,
+    Lifecycle,
 }
 
-/// Classifies the events in a patient's journal from `sequence` onwards. `is_told` means that the
-/// watcher has been sent an open alert of this patient.
+/// Classifies the events in a patient's journal from `sequence` onwards. `was_notified` means
+/// that the watcher has been sent an open alert of this patient.
 pub(super) async fn of(
     snapshot: &dyn Snapshot,
     patient: &EntityId,
     sequence: u64,
-    is_told: bool,
+    was_notified: bool,
 ) -> Result<Concern, SubmitError> {
-    match (is_told, query::has_open_alerts(snapshot, patient).await?) {
+    match (was_notified, query::has_open_alerts(snapshot, patient).await?) {
         (false, false) => return Ok(Concern::Nothing),
-        (true, false) => return Ok(Concern::News),
+        (true, false) => return Ok(Concern::Lifecycle),
         (_, true) => {}
     }
     let mut reader = load::JournalReader::new(patient, sequence);
     while let Some(rows) = reader.next_page::<Patient>(snapshot).await? {
         if rows.iter().flat_map(|row| &row.events).any(is_significant_alert_event) {
-            return Ok(Concern::News);
+            return Ok(Concern::Lifecycle);
         }
     }
     Ok(Concern::Details)

@@ -73,8 +73,8 @@ impl Gateway {
         entity: EntityId,
         question: E::Command,
     ) -> Result<E::Reply, SubmitError> {
-        let answered = self.ask_via::<E>(caller, "api", entity, question).await;
-        answered.map(|(reply, _)| reply)
+        let result = self.ask_via::<E>(caller, "api", entity, question).await;
+        result.map(|(reply, _)| reply)
     }
 
     /// Like [`Gateway::ask`], from a named interface; also returns the entity's sequence number.
@@ -98,13 +98,13 @@ impl Gateway {
         let recorded = look.as_ref().is_some_and(PageAccess::is_recorded);
         let attachments = Attachments { recorded, ..Attachments::default() };
         let envelope = self.envelope(caller, &origin, entity, question);
-        let answered = self.runtime.submit::<E>(envelope, attachments).await;
+        let result = self.runtime.submit::<E>(envelope, attachments).await;
         // A denial also counts as a decided and audited access, so that a list can continue without
         // the denied entity.
-        if matches!(answered, Ok(_) | Err(SubmitError::Rejected(_))) {
+        if matches!(result, Ok(_) | Err(SubmitError::Rejected(_))) {
             caller.note(Receipt::note_disclosed);
         }
-        match answered? {
+        match result? {
             Outcome::Done { reply, sequence } => {
                 look.into_iter().for_each(PageAccess::record);
                 Ok((reply, sequence))

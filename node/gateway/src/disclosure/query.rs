@@ -70,8 +70,8 @@ impl QueryAccess {
         if self.desk.is_some() && is_elsewhere && !request.is_emergency() {
             return false;
         }
-        let judged = (self.desk.as_ref().unwrap_or(patient), facts);
-        self.gateway.runtime.may_read_by_facts(request, judged, self.operation)
+        let subject = (self.desk.as_ref().unwrap_or(patient), facts);
+        self.gateway.runtime.may_read_by_facts(request, subject, self.operation)
     }
 
     /// Returns whether the caller may read patients of these facilities who have no consents or
@@ -116,9 +116,9 @@ impl QueryAccess {
         if !self.decide(patient, Patient::facts(patient, state)) {
             return None;
         }
-        let judged = (self.desk.as_ref().unwrap_or(patient), state);
+        let subject = (self.desk.as_ref().unwrap_or(patient), state);
         let labels =
-            self.gateway.runtime.withheld_labels::<Patient>(self.caller.access_request(), judged);
+            self.gateway.runtime.withheld_labels::<Patient>(self.caller.access_request(), subject);
         Some(permit(patient, state, labels))
     }
 }

@@ -66,7 +66,8 @@ impl DescribedPatient {
         &self,
         gateway: &Gateway,
         snapshot: &dyn Snapshot,
-        (patient, intent): (&EntityId, Intent),
+        patient: &EntityId,
+        intent: Intent,
         selects: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<Option<Contradiction>, SubmitError> {
         let knowledge = knowledge(gateway).await?;

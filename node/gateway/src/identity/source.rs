@@ -174,7 +174,7 @@ mod tests {
             let sent_at = now.plus_micros(seconds * MICROS_PER_SECOND);
             SourceRecord::default().with_first_message(Some(sent_at), now).clock_ahead_minutes
         };
-        assert_eq!(differs(3_600 - 2), Some(60), "an hour ahead, two seconds under way");
+        assert_eq!(differs(3_600 - 2), Some(60), "an hour ahead, two seconds in transit");
         assert_eq!(differs(-6 * 3_600 - 40), Some(-360));
         assert_eq!(differs(19_800), Some(330), "India and UTC");
         for none in [0, -30, 50, -7 * 60, 3_600 + 400, -3 * 86_400] {

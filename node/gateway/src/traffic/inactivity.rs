@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(minutes_until_silent(&source(1, 1, |_, hour| hour < 12)), Some(5));
         assert_eq!(minutes_until_silent(&source(1, 20, |_, hour| hour < 12)), Some(60));
         let once = source(1, 1_440, |_, _| true);
-        assert_eq!(minutes_until_silent(&once), None, "nothing is usual yet");
+        assert_eq!(minutes_until_silent(&once), None, "there is no baseline yet");
         let last = once.last_at().unwrap();
         let stated = silent_from(&once, Some(90)).unwrap();
         assert_eq!(stated.micros_since(last), 90 * MICROS_PER_MINUTE);
@@ -111,7 +111,7 @@ mod tests {
         // The source sends from 7:00 to 19:00, and stopped on the evening of the third day.
         let laboratory = source(3, 5, |_, hour| (7..19).contains(&hour));
         let silent = minutes_until_silent(&laboratory).unwrap();
-        assert_eq!(silent, 5 + 12 * 60 + 10, "fifteen minutes of the hours in which it sends");
+        assert_eq!(silent, 5 + 12 * 60 + 10, "15 minutes of its active hours");
         // The source failed at 10:00 on the third day.
         let broken = source(3, 5, |day, hour| (7..19).contains(&hour) && (day < 2 || hour < 10));
         assert_eq!(minutes_until_silent(&broken), Some(15));

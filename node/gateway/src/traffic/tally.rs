@@ -72,8 +72,8 @@ fn ten(at: Timestamp) -> i64 {
 
 impl Tally {
     /// Counts a message that arrived at `now`, on the local day `day`.
-    pub(crate) fn note(&mut self, (now, day): (Timestamp, i64), came: &Arrival<'_>) {
-        let one = if came.kept.is_some() { [0, 1] } else { [1, 0] };
+    pub(crate) fn note(&mut self, (now, day): (Timestamp, i64), arrival: &Arrival<'_>) {
+        let one = if arrival.kept.is_some() { [0, 1] } else { [1, 0] };
         if let Some(last) = self.last_at() {
             let pause = minute(now) - minute(last);
             if pause > 0 {
@@ -85,10 +85,10 @@ impl Tally {
         self.minutes.add(minute(now), one, MINUTES_MAX);
         self.hours.add(now.unix_micros().div_euclid(MICROS_PER_HOUR), one, HOURS_MAX);
         self.add_day((day, one));
-        let delay_ms = came.sent_at.map(|sent_at| now.micros_since(sent_at) / 1_000);
-        self.recent.push_back(RecentArrival { at: now, kept: came.kept, delay_ms });
+        let delay_ms = arrival.sent_at.map(|sent_at| now.micros_since(sent_at) / 1_000);
+        self.recent.push_back(RecentArrival { at: now, kept: arrival.kept, delay_ms });
         cut(&mut self.recent, RECENT_MAX);
-        self.add_kind(came.kind, 1);
+        self.add_kind(arrival.kind, 1);
     }
 
     fn add_day(&mut self, (day, more): (i64, MessageCounts)) {
@@ -203,8 +203,8 @@ mod tests {
     fn sent(seconds: &[i64]) -> Tally {
         let mut tally = Tally::default();
         for second in seconds {
-            let came = Arrival { kind: "ORU", sent_at: Some(at(second - 2)), kept: None };
-            tally.note((at(*second), 7), &came);
+            let arrival = Arrival { kind: "ORU", sent_at: Some(at(second - 2)), kept: None };
+            tally.note((at(*second), 7), &arrival);
         }
         tally
     }
@@ -219,7 +219,7 @@ mod tests {
         assert_eq!((tally.of_day(7), tally.of_day(8)), ([4, 1], [0, 0]));
         assert_eq!((tally.delay_ms(), tally.last_at()), (Some(2_000), Some(at(75))));
         tally.note((at(80), 8), &Arrival::default());
-        assert_eq!((tally.of_day(7), tally.of_day(8)), ([0, 0], [1, 0]), "a day began");
+        assert_eq!((tally.of_day(7), tally.of_day(8)), ([0, 0], [1, 0]), "a new day has started");
     }
 
     #[test]

@@ -62,25 +62,25 @@ pub(super) fn issued_json(issued: &IssuedToken) -> Value {
     body
 }
 
-async fn log_in(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
+async fn log_in(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
     let work = async {
         let security = security(&app)?;
-        let posted = access::read_write_body(&app, &asked, body).await?;
+        let posted = access::read_write_body(&app, &head, body).await?;
         let text = |name: &str| posted.text(name).map(str::to_owned);
         let (name, password, code) = (text("name")?, text("password")?, text("code")?);
         let claimed = name.clone();
         // Password verification is deliberately expensive, so it is offloaded.
         let checked = app.gateway.offload.run(move || security.log_in(&name, &password, &code));
         let checked = checked.await.map_err(|_| ApiError::overloaded("logins", 1_000))?;
-        record_session(&app, &asked, &claimed, "login", checked.map_err(ApiError::from)).await
+        record_session(&app, &head, &claimed, "login", checked.map_err(ApiError::from)).await
     };
     token_response(Box::pin(work).await)
 }
 
-async fn renew(State(app): State<Arc<App>>, asked: RequestHead) -> Response {
+async fn renew(State(app): State<Arc<App>>, head: RequestHead) -> Response {
     let work = async {
-        let renewed = security(&app)?.renew(bearer(&asked)?).map_err(ApiError::from);
-        record_session(&app, &asked, asked.caller.principal.as_str(), "renew", renewed).await
+        let renewed = security(&app)?.renew(bearer(&head)?).map_err(ApiError::from);
+        record_session(&app, &head, head.caller.principal.as_str(), "renew", renewed).await
     };
     token_response(Box::pin(work).await)
 }
@@ -103,8 +103,8 @@ async fn emergency(State(app): State<Arc<App>>, asked: RequestHead, body: Body) 
     token_response(Box::pin(work).await)
 }
 
-fn bearer(asked: &RequestHead) -> Result<&str, ApiError> {
-    let token = asked.header("authorization").and_then(token_of);
+fn bearer(head: &RequestHead) -> Result<&str, ApiError> {
+    let token = head.header("authorization").and_then(token_of);
     token.ok_or_else(|| ApiError::from(Refusal::Missing))
 }
 
@@ -114,13 +114,13 @@ pub(super) fn token_of(header: &str) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
 }
 
-async fn revoke(State(app): State<Arc<App>>, asked: RequestHead, body: Body) -> Response {
+async fn revoke(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> Response {
     let work = async {
         let security = security(&app)?;
-        let posted = access::read_write_body(&app, &asked, body).await?;
+        let posted = access::read_write_body(&app, &head, body).await?;
         let (name, desk) = (posted.text("name")?, app.gateway.facility(SESSIONS));
-        access::admit(&app, &asked, desk, &format!("revoke {name:.64}")).await?;
-        if asked.identity.as_ref().is_some_and(|who| !security.may_end(who, name)) {
+        access::admit(&app, &head, desk, &format!("revoke {name:.64}")).await?;
+        if head.identity.as_ref().is_some_and(|who| !security.may_end(who, name)) {
             return Err(ApiError::new(ErrorCode::AccessDenied, "no policy allows this"));
         }
         if !security.revoke(name) {

@@ -60,8 +60,8 @@ impl BrowserApp {
     /// Adds the CORS headers that let the app read a response.
     pub(super) fn add_cors_headers(&self, headers: &mut HeaderMap) {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, self.0.clone());
-        let shown = HeaderValue::from_static(EXPOSED_HEADERS);
-        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, shown);
+        let exposed = HeaderValue::from_static(EXPOSED_HEADERS);
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
     }
 }
 
@@ -80,12 +80,12 @@ pub(super) fn preflight(known: Option<&BrowserApp>) -> Response {
         return response;
     }
     *response.status_mut() = StatusCode::NO_CONTENT;
-    let told = [
+    let cors_headers = [
         (header::ACCESS_CONTROL_ALLOW_METHODS, METHODS),
         (header::ACCESS_CONTROL_ALLOW_HEADERS, ALLOWED_HEADERS),
         (header::ACCESS_CONTROL_MAX_AGE, PREFLIGHT_CACHE_SECONDS),
     ];
-    for (name, value) in told {
+    for (name, value) in cors_headers {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response

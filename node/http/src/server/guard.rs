@@ -118,12 +118,12 @@ async fn dispatch_request(door: &TenantRouter, mut request: Request) -> Response
         }
         response
     };
-    let answered = match &span {
+    let result = match &span {
         None => isolated(serve).await,
         Some(span) => span.around(Box::pin(isolated(serve))).await,
     };
     drop(place);
-    let mut response = answered.unwrap_or_else(|error| {
+    let mut response = result.unwrap_or_else(|error| {
         app.metrics.count(Count::Panicked);
         error_response_for_path(&path, error)
     });

@@ -98,8 +98,14 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
             };
             let stranger = Caller::unproven(UNAUTHENTICATED_PRINCIPAL, "")
                 .from(client_of(request.extensions()));
-            let target = (site.facility(SESSIONS), "identify");
-            return Err(audit_failed_read(site, &stranger, target, error).await);
+            return Err(audit_failed_read(
+                site,
+                &stranger,
+                site.facility(SESSIONS),
+                "identify",
+                error,
+            )
+            .await);
         }
     };
     if let Some(context) = identity.app.as_ref().filter(|_| !is_fhir(&path) && !is_dicom_web(&path))
@@ -108,7 +114,7 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
         let caller = caller.from(client_of(request.extensions()));
         let error = ApiError::new(ErrorCode::AccessDenied, "apps may use FHIR and DICOMweb only");
         return Err(
-            audit_failed_read(site, &caller, (site.facility(SESSIONS), "identify"), error).await
+            audit_failed_read(site, &caller, site.facility(SESSIONS), "identify", error).await
         );
     }
     request.extensions_mut().insert(for_path(site, &identity, &path).await?);
@@ -138,7 +144,7 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
         return Ok(tenant);
     }
     let error = ApiError::new(ErrorCode::AccessDenied, "no policy allows this");
-    Err(audit_failed_read(&gateway, &caller, (entity, desk), error).await)
+    Err(audit_failed_read(&gateway, &caller, entity, desk, error).await)
 }
 
 /// Returns the identity to use for a path. The FHIR interface applies scopes to each resource.

@@ -121,8 +121,8 @@ fn http2() -> http2::Builder<TokioExecutor> {
 /// in time.
 async fn detect_protocol(mut stream: BoxedStream) -> Option<(PeekedStream, bool)> {
     let mut first = [0; HTTP2_PREFACE_START.len()];
-    let patience = Duration::from_millis(HEAD_MS_MAX);
-    tokio::time::timeout(patience, stream.read_exact(&mut first)).await.ok()?.ok()?;
+    let head_timeout = Duration::from_millis(HEAD_MS_MAX);
+    tokio::time::timeout(head_timeout, stream.read_exact(&mut first)).await.ok()?.ok()?;
     let (reader, writer) = tokio::io::split(stream);
     let reader = Cursor::new(first).chain(reader);
     Some((tokio::io::join(reader, writer), first == *HTTP2_PREFACE_START))

@@ -67,10 +67,10 @@ fn respond(result: Result<Value, ApiError>) -> Response {
 
 async fn read_form(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     body: Body,
 ) -> Result<TokenForm, OAuthError> {
-    let received = receive_small(app, &asked.headers, body).await?;
+    let received = receive_small(app, &head.headers, body).await?;
     TokenForm::parse(std::str::from_utf8(&received.bytes).unwrap_or_default())
 }
 

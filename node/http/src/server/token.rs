@@ -107,10 +107,10 @@ impl TokenForm {
 /// Handles `POST /auth/token`.
 pub(super) async fn post_token(
     State(app): State<Arc<App>>,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    match Box::pin(token(&app, &asked, body)).await {
+    match Box::pin(token(&app, &head, body)).await {
         Ok(body) => {
             // Section 5.1: intermediaries must not cache a token.
             let headers = [(header::CACHE_CONTROL, "no-store"), (header::PRAGMA, "no-cache")];
@@ -123,14 +123,14 @@ pub(super) async fn post_token(
     }
 }
 
-async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, OAuthError> {
+async fn token(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, OAuthError> {
     let security = security(app)?;
-    let received = receive_small(app, &asked.headers, body).await?;
+    let received = receive_small(app, &head.headers, body).await?;
     let form = TokenForm::parse(std::str::from_utf8(&received.bytes).unwrap_or_default())?;
     match form.get("grant_type") {
         Some(GRANT_TYPE) => {}
         Some("authorization_code" | "refresh_token") => {
-            return super::smart::exchange(app, asked, &form).await;
+            return super::smart::exchange(app, head, &form).await;
         }
         Some(_) => {
             let reason =
@@ -147,14 +147,14 @@ async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value,
             "none of the scopes is recognised; expected scopes such as system/Observation.rs";
         return Err(OAuthError::new("invalid_scope", reason));
     }
-    let issued = authenticate_client(app, asked, &security, &form, scopes)?;
+    let issued = authenticate_client(app, head, &security, &form, scopes)?;
     let name = match &issued {
         Ok(issued) => issued.identity.principal.as_str().to_owned(),
         Err(_) => "unproven client".to_owned(),
     };
     let refusal = issued.as_ref().err().copied();
     let issued = issued.map_err(|refusal| ApiError::new(refusal.code(), refusal.to_string()));
-    let recorded = record_session(app, asked, &name, "token", issued).await;
+    let recorded = record_session(app, head, &name, "token", issued).await;
     let issued =
         recorded.map_err(|error| refusal.map_or_else(|| error.into(), OAuthError::client))?;
     if issued.identity.grant.scopes.as_ref().is_some_and(Vec::is_empty) {
@@ -173,18 +173,18 @@ async fn token(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value,
 /// Authenticates the client by its signed assertion or its certificate, and issues a token.
 fn authenticate_client(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     security: &Security,
     form: &TokenForm,
     scopes: &str,
 ) -> Result<Result<IssuedToken, Refusal>, OAuthError> {
-    let issued = match (form.get("client_assertion"), &asked.certificate) {
+    let issued = match (form.get("client_assertion"), &head.certificate) {
         (Some(assertion), _) => {
             if form.get("client_assertion_type") != Some(ASSERTION_TYPE) {
                 let reason = format!("client_assertion_type must be {ASSERTION_TYPE}");
                 return Err(OAuthError::new("invalid_request", &reason));
             }
-            let url = own_url(app, asked, security);
+            let url = own_url(app, head, security);
             security.exchange_assertion_at(assertion, scopes, url.as_deref())
         }
         (None, Some(name)) => security.token_of_certificate(name, scopes),
@@ -199,8 +199,8 @@ fn authenticate_client(
 
 /// Returns the advertised URL of the token endpoint. A host taken from the request must be a name
 /// of this server, or an assertion signed for another server would be valid here.
-pub(super) fn own_url(app: &Arc<App>, asked: &RequestHead, security: &Security) -> Option<String> {
-    let url = token_url(&base_url(app, asked));
+pub(super) fn own_url(app: &Arc<App>, head: &RequestHead, security: &Security) -> Option<String> {
+    let url = token_url(&base_url(app, head));
     let host = url.parse::<axum::http::Uri>().ok()?.host().map(str::to_owned)?;
     (app.status.fhir_base_url.is_some() || security.is_own_host(&host)).then_some(url)
 }

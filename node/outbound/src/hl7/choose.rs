@@ -26,17 +26,18 @@ pub(super) const VITAL_SIGNS: &str = "vital-signs";
 const MESSAGE_OPERATIONS: [&str; 3] = ["merge", "unmerge", "message without effect"];
 
 /// The events found, keyed by subscription or receiver.
-type FoundEvents = BTreeMap<String, Vec<(EntityId, StoredEvent)>>;
+type EventsByRecipient = BTreeMap<String, Vec<(EntityId, StoredEvent)>>;
 
 /// Adds the receiver events derived from an audit record to `found`, and returns their number.
 ///
 /// # Errors
 /// Returns [`SubmitError`] if the store cannot be read.
 pub(crate) async fn collect_receiver_events(
-    (gateway, snapshot): (&Gateway, &dyn Snapshot),
+    gateway: &Gateway,
+    snapshot: &dyn Snapshot,
     receivers: &BTreeMap<String, Enrolled>,
     entry: &TrailEntry,
-    found: &mut FoundEvents,
+    found: &mut EventsByRecipient,
 ) -> Result<usize, SubmitError> {
     let is_since = |one: &(&String, &Enrolled)| {
         one.1.start.get(&entry.shard).is_none_or(|start| entry.index >= *start)
@@ -91,7 +92,7 @@ impl EventCollector<'_> {
         &self,
         hearing: &[(&String, &Enrolled)],
         digest: MessageDigest,
-        found: &FoundEvents,
+        found: &EventsByRecipient,
     ) -> Result<Vec<(String, StoredEvent)>, SubmitError> {
         let record = &self.entry.record;
         let source = record.source.as_str();
@@ -137,7 +138,7 @@ impl EventCollector<'_> {
         &self,
         name: &str,
         digest: &str,
-        found: &FoundEvents,
+        found: &EventsByRecipient,
     ) -> Result<bool, SubmitError> {
         let id = id_of(name);
         if found.get(&id).into_iter().flatten().any(|(_, what)| what.id == digest) {
@@ -175,12 +176,13 @@ impl EventCollector<'_> {
         hearing: &[(&String, &Enrolled)],
     ) -> Result<Vec<(String, StoredEvent)>, SubmitError> {
         let record = &self.entry.record;
-        let news = PatientChangeKinds::read(self.snapshot, record).await?;
+        let change_kinds = PatientChangeKinds::read(self.snapshot, record).await?;
         let is_news = |one: &Enrolled| {
             let wanted = &one.wanted;
-            let results = wanted.results && news.results || wanted.vital_signs && news.vital_signs;
-            let scores =
-                wanted.scores && news.scores || (wanted.alerts || wanted.scores) && news.alerts;
+            let results = wanted.results && change_kinds.results
+                || wanted.vital_signs && change_kinds.vital_signs;
+            let scores = wanted.scores && change_kinds.scores
+                || (wanted.alerts || wanted.scores) && change_kinds.alerts;
             [(results, MessageKind::Results), (scores, MessageKind::Scores)]
         };
         let mut wards = None;
@@ -219,7 +221,8 @@ struct PatientChangeKinds {
 
 impl PatientChangeKinds {
     async fn read(snapshot: &dyn Snapshot, record: &AuditDraft) -> Result<Self, SubmitError> {
-        let (mut news, mut recorded, mut stored) = (Self::default(), Vec::new(), Vec::new());
+        let (mut change_kinds, mut recorded, mut stored) =
+            (Self::default(), Vec::new(), Vec::new());
         let first = (record.sequence + 1).saturating_sub(u64::from(record.events));
         let within = (first, record.sequence);
         let mut reader = load::JournalReader::within(&record.entity, within);
@@ -228,18 +231,18 @@ impl PatientChangeKinds {
                 match event {
                     PatientEvent::ObservationRecorded { observation, .. } => {
                         let is_vital = observation.category == VITAL_SIGNS;
-                        news.vital_signs |= is_vital;
-                        news.results |= !is_vital;
+                        change_kinds.vital_signs |= is_vital;
+                        change_kinds.results |= !is_vital;
                         recorded.push(observation.id);
                     }
                     PatientEvent::ResourceStored { meta } if !meta.deleted => {
                         stored.push(meta.key);
                     }
                     PatientEvent::ScoreRecorded { .. } | PatientEvent::ScoresRecorded { .. } => {
-                        news.scores = true;
+                        change_kinds.scores = true;
                     }
                     PatientEvent::AlertRaised { .. }
-                    | PatientEvent::AlertSeverityChanged { .. } => news.alerts = true,
+                    | PatientEvent::AlertSeverityChanged { .. } => change_kinds.alerts = true,
                     PatientEvent::ResourceStored { .. }
                     | PatientEvent::DemographicsStated { .. }
                     | PatientEvent::MovementRecorded { .. }
@@ -266,12 +269,12 @@ impl PatientChangeKinds {
             let is_its = |id| actors_patient::command::is_observation_of(&key.id, id);
             recorded.iter().any(is_its)
         };
-        news.results |= stored.iter().any(|key| match key.resource_type.as_str() {
+        change_kinds.results |= stored.iter().any(|key| match key.resource_type.as_str() {
             "DiagnosticReport" => true,
             "Observation" => !is_recorded(key),
             _ => false,
         });
-        Ok(news)
+        Ok(change_kinds)
     }
 }
 

@@ -208,16 +208,22 @@ impl Composer<'_> {
     async fn person(&self, patient: &VisiblePatient) -> Result<Value, ApiError> {
         let (gateway, entity) = (self.gateway, &patient.entity);
         let key = ResourceKey { resource_type: "Patient".to_owned(), id: entity.key().to_owned() };
-        let shown = match read::stored_version(gateway, entity, &key, None).await {
+        let rendered = match read::stored_version(gateway, entity, &key, None).await {
             Ok(found) => found.resource,
             Err(error) if matches!(error.status, 404 | 410) => {
                 let known = identity::knowledge(gateway).await?;
-                let version = (0, Timestamp::default());
-                read::person(entity.key(), &patient.state, version, &known.authorities).resource
+                read::person(
+                    entity.key(),
+                    &patient.state,
+                    0,
+                    Timestamp::default(),
+                    &known.authorities,
+                )
+                .resource
             }
             Err(error) => return Err(error),
         };
-        Ok(stored::for_purpose(shown, &self.caller.purpose))
+        Ok(stored::for_purpose(rendered, &self.caller.purpose))
     }
 
     async fn results(
@@ -246,9 +252,9 @@ impl Composer<'_> {
                     reports.extend(resource(snapshot, &record.entity, &change.key, version).await?);
                 }
                 "Observation" => {
-                    let shown = resource(snapshot, &record.entity, &change.key, version).await?;
-                    let shown = shown.filter(|one| self.is_wanted(one));
-                    observations.extend(shown.map(|one| (change.key.id, (place, one))));
+                    let rendered = resource(snapshot, &record.entity, &change.key, version).await?;
+                    let rendered = rendered.filter(|one| self.is_wanted(one));
+                    observations.extend(rendered.map(|one| (change.key.id, (place, one))));
                 }
                 _ => {}
             }
@@ -305,17 +311,19 @@ impl Composer<'_> {
         };
         let first = (record.sequence + 1).saturating_sub(u64::from(record.events));
         let mut reader = load::JournalReader::within(&record.entity, (first, record.sequence));
-        let mut news = ScoreChanges::default();
+        let mut changes = ScoreChanges::default();
         while let Some(rows) = reader.next_page::<Patient>(snapshot).await? {
             let events = rows.iter().flat_map(|row| &row.events);
-            events.filter(|one| !patient.withheld.hides_event(one)).for_each(|one| news.take(one));
+            events
+                .filter(|one| !patient.withheld.hides_event(one))
+                .for_each(|one| changes.take(one));
         }
         let wanted = &self.receiver.wanted;
-        let raised = |model: &ScoreModel| news.severities.get(&AlertCondition::Score(*model));
-        let told = |result: &&ScoreResult| wanted.scores || raised(&result.model).is_some();
-        let results: Vec<&ScoreResult> = news.results.values().filter(told).collect();
-        let others = news.alerts.iter().filter(|alert| match alert.condition {
-            AlertCondition::Score(model) => !news.results.contains_key(&model),
+        let raised = |model: &ScoreModel| changes.severities.get(&AlertCondition::Score(*model));
+        let is_reported = |result: &&ScoreResult| wanted.scores || raised(&result.model).is_some();
+        let results: Vec<&ScoreResult> = changes.results.values().filter(is_reported).collect();
+        let others = changes.alerts.iter().filter(|alert| match alert.condition {
+            AlertCondition::Score(model) => !changes.results.contains_key(&model),
             AlertCondition::CriticalValue(_)
             | AlertCondition::DeviceSilent(_)
             | AlertCondition::FlaggedResult(_)

@@ -65,8 +65,8 @@ enum Outcome {
 /// Returns MSH-10 for an event. It is the same for every resend. After a backup is restored, a new
 /// event can reuse an event number, but it gets a different MSH-10.
 fn control_id(receiver: &str, number: u64, what: &StoredEvent) -> String {
-    let place = what.outgoing.map(|one| (one.shard, one.index)).unwrap_or_default();
-    let text = format!("{receiver}\n{}\n{}\n{}", place.0, place.1, what.at);
+    let (shard, index) = what.outgoing.map(|one| (one.shard, one.index)).unwrap_or_default();
+    let text = format!("{receiver}\n{shard}\n{index}\n{}", what.at);
     let digest = MessageDigest::of(text.as_bytes()).to_hex();
     format!("{number}-{}", digest.get(..8).unwrap_or_default())
 }
@@ -143,15 +143,15 @@ impl Delivery {
                 let reason =
                     "policies or the patient's consent withhold this message from the receiver";
                 let error = ApiError::new(ErrorCode::AccessDenied, reason);
-                audit_failed_read(&self.gateway, &self.caller, (owner.clone(), "hl7-send"), error)
+                audit_failed_read(&self.gateway, &self.caller, owner.clone(), "hl7-send", error)
                     .await;
                 return Ok(Outcome::Withheld);
             }
         };
-        let patience = Duration::from_secs(u64::from(self.receiver.timeout_seconds));
+        let time_limit = Duration::from_secs(u64::from(self.receiver.timeout_seconds));
         let mut open = match link.take() {
             Some(open) => open,
-            None => match tokio::time::timeout(patience, self.dial.dial_receiver(&self.receiver))
+            None => match tokio::time::timeout(time_limit, self.dial.dial_receiver(&self.receiver))
                 .await
             {
                 Ok(Ok(stream)) => Link::new(stream),
@@ -169,7 +169,7 @@ impl Delivery {
             // Audit the disclosure before sending (AUD-1).
             audit_read_access(&self.gateway, &self.caller, (person, &operation)).await?;
         }
-        match tokio::time::timeout(patience, open.exchange(&bytes, &control_id)).await {
+        match tokio::time::timeout(time_limit, open.exchange(&bytes, &control_id)).await {
             Ok(Ok(answer)) => {
                 *link = Some(open);
                 Ok(match answer {
@@ -184,7 +184,7 @@ impl Delivery {
                 Ok(Outcome::Unanswered(reason))
             }
             Err(_) => {
-                let reason = format!("no acknowledgement within {} seconds", patience.as_secs());
+                let reason = format!("no acknowledgement within {} seconds", time_limit.as_secs());
                 Ok(Outcome::Unanswered(reason))
             }
         }
@@ -273,9 +273,9 @@ impl Delivery {
         kept: Option<&Bytes>,
     ) -> Result<bool, ApiError> {
         let id = id_of(&self.receiver.name);
-        let place = (&self.gateway.tenant, id.as_str());
+        let (tenant, id) = (&self.gateway.tenant, id.as_str());
         let snapshot = self.gateway.runtime.snapshot().await?;
-        if events::progress(&*snapshot, place.0, place.1).await? != *before {
+        if events::progress(&*snapshot, tenant, id).await? != *before {
             return Ok(false);
         }
         if let Some(kept) = kept
@@ -285,7 +285,7 @@ impl Delivery {
         }
         let read: Vec<KeyRange> = kept.map(|kept| KeyRange::single(kept)).into_iter().collect();
         let runtime = &self.gateway.runtime;
-        Ok(events::commit_progress_with(runtime, &snapshot, place, after, &read, rows).await?)
+        Ok(events::commit_progress_with(runtime, &snapshot, tenant, id, after, &read, rows).await?)
     }
 }
 

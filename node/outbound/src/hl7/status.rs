@@ -117,13 +117,13 @@ pub async fn states(gateway: &Gateway) -> Result<Vec<ReceiverStatus>, SubmitErro
 pub async fn aside(gateway: &Gateway, name: &str) -> Result<Vec<SetAsideMessage>, SubmitError> {
     let snapshot = gateway.runtime.snapshot().await?;
     let rows = rows::all_aside(&*snapshot, &gateway.tenant, name).await?;
-    let shown = rows.into_iter().map(|AsideRow { aside, .. }| SetAsideMessage {
+    let items = rows.into_iter().map(|AsideRow { aside, .. }| SetAsideMessage {
         kind: aside.what.outgoing.map_or(MessageKind::Relay, |one| one.kind),
         happened_at: Timestamp::from_unix_micros(aside.what.at),
         refused: aside.refused,
         is_released: aside.is_released,
     });
-    Ok(shown.collect())
+    Ok(items.collect())
 }
 
 /// Releases a rejected message for resending or discards it, and audits the action in the same

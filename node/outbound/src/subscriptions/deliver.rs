@@ -68,7 +68,7 @@ impl Delivery {
             drop(snapshot);
             let progress = current(&before, &self.served.registration.name, count);
             let now = self.gateway.runtime.now();
-            let after = match step(&self.served, &progress, (count, now)) {
+            let after = match step(&self.served, &progress, count, now) {
                 Step::Nothing => return Ok(()),
                 Step::Becomes(status, error) => {
                     Progress { status, error, is_told: false, ..progress }
@@ -107,13 +107,13 @@ impl Delivery {
 
     /// Stores the subscriber's progress, unless it was changed concurrently.
     async fn store_progress(&self, before: &Progress, after: &Progress) -> Result<bool, ApiError> {
-        let place = (&self.gateway.tenant, self.served.id.as_str());
+        let (tenant, id) = (&self.gateway.tenant, self.served.id.as_str());
         let snapshot = self.gateway.runtime.snapshot().await?;
-        let registration = rows::registration(&*snapshot, place.0, place.1).await?;
+        let registration = rows::registration(&*snapshot, tenant, id).await?;
         let is_same = registration.is_some_and(|now| now.name == after.of)
-            && rows::progress(&*snapshot, place.0, place.1).await? == *before;
+            && rows::progress(&*snapshot, tenant, id).await? == *before;
         let runtime = &self.gateway.runtime;
-        Ok(is_same && rows::commit_progress(runtime, &snapshot, place, after).await?)
+        Ok(is_same && rows::commit_progress(runtime, &snapshot, tenant, id, after).await?)
     }
 
     /// Returns the progress after a send. `sent` is the number of the last delivered event, or the
@@ -153,11 +153,14 @@ impl Delivery {
         let events =
             rows::events(&*snapshot, &gateway.tenant, served.id.as_str(), first, last).await?;
         drop(snapshot);
-        let told = build_payloads(gateway, &served.caller, served.terms.content, events).await?;
-        let last = told.last().map_or(last, |one| one.number);
-        Ok(match (&served.terms.topic, told.as_slice()) {
+        let payloads =
+            build_payloads(gateway, &served.caller, served.terms.content, events).await?;
+        let last = payloads.last().map_or(last, |one| one.number);
+        Ok(match (&served.terms.topic, payloads.as_slice()) {
             (None, [only]) => self.send_r4_notification(only).await.map(|()| last),
-            (_, told) => self.notify(progress, Kind::Events, count, told).await.map(|()| last),
+            (_, payloads) => {
+                self.notify(progress, Kind::Events, count, payloads).await.map(|()| last)
+            }
         })
     }
 
@@ -243,12 +246,13 @@ pub fn head<'a>(served: &'a ServedSubscription, progress: &'a Progress, count: u
 pub(super) fn is_due(
     served: &ServedSubscription,
     progress: &Progress,
-    now: (u64, Timestamp),
+    count: u64,
+    now: Timestamp,
 ) -> bool {
-    !matches!(step(served, progress, now), Step::Nothing)
+    !matches!(step(served, progress, count, now), Step::Nothing)
 }
 
-fn step(served: &ServedSubscription, progress: &Progress, (count, now): (u64, Timestamp)) -> Step {
+fn step(served: &ServedSubscription, progress: &Progress, count: u64, now: Timestamp) -> Step {
     let terms = &served.terms;
     let is_served = matches!(progress.status, Status::Requested | Status::Active);
     if is_served && terms.ends_at.is_some_and(|end| end <= now) {

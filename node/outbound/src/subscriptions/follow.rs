@@ -168,9 +168,15 @@ pub(super) async fn follow(
             }
         }
         if is_ours && !audience.receivers.is_empty() {
-            let (by_name, place) = (&mut found.by_subscription, (gateway, &**snapshot));
-            found.total +=
-                hl7::collect_receiver_events(place, audience.receivers, &entry, by_name).await?;
+            let by_name = &mut found.by_subscription;
+            found.total += hl7::collect_receiver_events(
+                gateway,
+                &**snapshot,
+                audience.receivers,
+                &entry,
+                by_name,
+            )
+            .await?;
         }
         if looks >= RECORDS_PER_BATCH_MAX || found.total >= EVENTS_PER_BATCH_MAX {
             break;
@@ -318,7 +324,12 @@ async fn person(
     let loaded =
         actors_runtime::load::load::<actors_patient::Patient>(snapshot, &change.owner).await?;
     let known = identity::knowledge(gateway).await?;
-    let version = (loaded.sequence, read::last_recorded_at(snapshot, &change.owner).await?);
-    let shown = read::person(id, &loaded.state, version, &known.authorities);
-    Ok(Some(shown.resource))
+    let rendered = read::person(
+        id,
+        &loaded.state,
+        loaded.sequence,
+        read::last_recorded_at(snapshot, &change.owner).await?,
+        &known.authorities,
+    );
+    Ok(Some(rendered.resource))
 }

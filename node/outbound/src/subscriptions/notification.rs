@@ -125,8 +125,8 @@ impl Head<'_> {
         })];
         for event in events {
             let Some(focus) = &event.focus else { continue };
-            let is_told = event.resource.is_some() || event.method == "DELETE";
-            if !is_told {
+            let is_reported = event.resource.is_some() || event.method == "DELETE";
+            if !is_reported {
                 continue;
             }
             let (url, code) = match event.method.as_str() {

@@ -38,7 +38,9 @@ pub async fn build_payloads(
         let number = event.number;
         let one = match event.what {
             None => NotifiedEvent { number, ..NotifiedEvent::default() },
-            Some(what) => build_payload(gateway, caller, content, number, what).await?,
+            Some((owner, what)) => {
+                build_payload(gateway, caller, content, number, owner, what).await?
+            }
         };
         if let Some(resource) = &one.resource {
             bytes += resource.to_string().len();
@@ -56,7 +58,8 @@ async fn build_payload(
     caller: &Caller,
     content: Content,
     number: u64,
-    (owner, what): (EntityId, StoredEvent),
+    owner: EntityId,
+    what: StoredEvent,
 ) -> Result<NotifiedEvent, ApiError> {
     let StoredEvent { resource_type, id, version, method, alert, at, outgoing: _ } = what;
     let at = Some(Timestamp::from_unix_micros(at));

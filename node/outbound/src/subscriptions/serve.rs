@@ -128,7 +128,7 @@ impl Service {
             let stored = progresses.get(&one.id).cloned().unwrap_or_default();
             let progress = current(&stored, &one.registration.name, count);
             let has_room = self.busy.len() < DELIVERIES_MAX && !self.busy.contains_key(&place);
-            if has_room && is_due(&one, &progress, (count, now)) {
+            if has_room && is_due(&one, &progress, count, now) {
                 let dial = Arc::clone(&self.dial);
                 let delivery = Delivery { gateway: gateway.clone(), dial, served: one };
                 let delivering = self.deliveries.spawn(async move {
@@ -234,6 +234,6 @@ async fn fail(
     status::update_resource_status(gateway, id, &after).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let runtime = &gateway.runtime;
-    rows::commit_progress(runtime, &snapshot, (&gateway.tenant, id), &after).await?;
+    rows::commit_progress(runtime, &snapshot, &gateway.tenant, id, &after).await?;
     Ok(())
 }

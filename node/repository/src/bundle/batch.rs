@@ -158,7 +158,7 @@ impl BatchWrites<'_> {
     ) -> Result<Vec<StoredWrite>, SubmitError> {
         let exchange = self.exchange;
         let work = || Box::pin(store(exchange, "fhir-batch", planned.to_vec(), part));
-        exchange.patience.retry_while_overloaded(work).await
+        exchange.backoff.retry_while_overloaded(work).await
     }
 }
 

@@ -218,7 +218,7 @@ impl ForeignResources<'_> {
         }
         // A matching id alone does not justify accepting changed demographics.
         let intent = if stated.iter().any(is_common) { Intent::Update } else { Intent::Reference };
-        let conflict = described.verify(gateway, self.snapshot, (&patient, intent), &|_| false);
+        let conflict = described.verify(gateway, self.snapshot, &patient, intent, &|_| false);
         Ok(conflict.await?.is_some())
     }
 

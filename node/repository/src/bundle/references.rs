@@ -217,9 +217,14 @@ impl EntryResolver<'_> {
             None => self.new_id(entry, true).await?,
         };
         if let Some(Ok(id)) = &assigned {
-            let query = (condition.0, condition.1.as_str());
-            let claim =
-                claim(&self.exchange.gateway, self.snapshot, query, resource.value()).await?;
+            let claim = claim(
+                &self.exchange.gateway,
+                self.snapshot,
+                condition.0,
+                condition.1.as_str(),
+                resource.value(),
+            )
+            .await?;
             self.names.claims.insert(entry.index, claim);
             if self.kind != BundleKind::Collection {
                 self.results.created.insert(condition, id.clone());

@@ -46,7 +46,7 @@ enum EntryOutcome {
 /// The results of a bundle's entries, keyed by entry index.
 pub(crate) struct EntryOutcomes {
     entries_total: usize,
-    by_place: BTreeMap<usize, EntryOutcome>,
+    by_index: BTreeMap<usize, EntryOutcome>,
     /// The number of writes that changed data. `repeated` counts those that had no effect.
     changed: usize,
     repeated: usize,
@@ -88,7 +88,7 @@ impl EntryOutcomes {
         });
         Self {
             entries_total: plan.entries_total,
-            by_place: refused.collect(),
+            by_index: refused.collect(),
             changed: 0,
             repeated: 0,
             shown: Vec::new(),
@@ -96,11 +96,11 @@ impl EntryOutcomes {
     }
 
     pub(crate) fn record_rejection(&mut self, index: usize, error: ApiError) {
-        self.by_place.insert(index, EntryOutcome::Refused(Box::new(error)));
+        self.by_index.insert(index, EntryOutcome::Refused(Box::new(error)));
     }
 
     fn record_response(&mut self, index: usize, response: EntryResponse) {
-        self.by_place.insert(index, EntryOutcome::Done(Box::new(response)));
+        self.by_index.insert(index, EntryOutcome::Done(Box::new(response)));
     }
 
     /// Records a 204 response for a delete that matched no resource.
@@ -164,7 +164,7 @@ impl EntryOutcomes {
 
     /// Returns the error of the first rejected entry. A transaction fails with this error.
     pub(crate) fn first_rejection(&self) -> Option<ApiError> {
-        self.by_place.values().find_map(|answer| match answer {
+        self.by_index.values().find_map(|answer| match answer {
             EntryOutcome::Refused(error) => Some((**error).clone()),
             EntryOutcome::Done(_) => None,
         })
@@ -172,7 +172,7 @@ impl EntryOutcomes {
 
     /// Returns the index and error of every rejected entry.
     pub(crate) fn rejected_entries(&self) -> Vec<(usize, ApiError)> {
-        self.by_place
+        self.by_index
             .iter()
             .filter_map(|(index, answer)| match answer {
                 EntryOutcome::Refused(error) => Some((*index, (**error).clone())),
@@ -185,13 +185,13 @@ impl EntryOutcomes {
     /// effect.
     pub(crate) fn is_duplicate(&self) -> bool {
         let refused =
-            self.by_place.values().any(|answer| matches!(answer, EntryOutcome::Refused(_)));
+            self.by_index.values().any(|answer| matches!(answer, EntryOutcome::Refused(_)));
         self.changed == 0 && self.repeated > 0 && !refused
     }
 
     /// Returns the result of each entry, in the order of the request.
     pub(crate) fn results(&self) -> Vec<EntryResult> {
-        let result = |index| match self.by_place.get(&index) {
+        let result = |index| match self.by_index.get(&index) {
             Some(EntryOutcome::Done(response)) => EntryResult::Accepted {
                 location: response.location.clone(),
                 is_created: response.status == 201,
@@ -203,8 +203,8 @@ impl EntryOutcomes {
     }
 
     pub(crate) fn into_bundle(self, kind: BundleKind) -> Value {
-        let Self { entries_total, mut by_place, .. } = self;
-        let responses = (0..entries_total).map(|index| match by_place.remove(&index) {
+        let Self { entries_total, mut by_index, .. } = self;
+        let responses = (0..entries_total).map(|index| match by_index.remove(&index) {
             Some(EntryOutcome::Done(response)) => *response,
             Some(EntryOutcome::Refused(error)) => EntryResponse {
                 status: error.status,
@@ -226,20 +226,20 @@ fn location(key: &ResourceKey, version: u64) -> String {
 pub(crate) async fn execute_gets(
     exchange: &Exchange,
     plan: &BundlePlan,
-    answers: &mut EntryOutcomes,
+    outcomes: &mut EntryOutcomes,
 ) {
-    for (index, stored) in std::mem::take(&mut answers.shown) {
+    for (index, stored) in std::mem::take(&mut outcomes.shown) {
         let shown = representation(exchange, &stored).await;
         if let (Ok(shown), Some(EntryOutcome::Done(response))) =
-            (shown, answers.by_place.get_mut(&index))
+            (shown, outcomes.by_index.get_mut(&index))
         {
             response.resource = Some(shown);
         }
     }
     for entry in plan.entries.iter().filter(|entry| entry.method == Method::Get) {
         match Box::pin(get(exchange, entry)).await {
-            Ok(response) => answers.record_response(entry.index, response),
-            Err(error) => answers.record_rejection(entry.index, error),
+            Ok(response) => outcomes.record_response(entry.index, response),
+            Err(error) => outcomes.record_rejection(entry.index, error),
         }
     }
 }
@@ -278,8 +278,8 @@ async fn get(exchange: &Exchange, entry: &BundleEntry) -> Result<EntryResponse, 
         Target::Other(url) => {
             if let Some((of, query)) = HistoryScope::from_url(url) {
                 let (pairs, base_url) = (pairs(query)?, &exchange.base_url);
-                let told = history(gateway, caller, base_url, &of, &pairs, false).await;
-                return told.map(found);
+                let versions = history(gateway, caller, base_url, &of, &pairs, false).await;
+                return versions.map(found);
             }
             parse_version_url(url).ok_or_else(|| {
                 let reason = "the request is not supported in a bundle";
@@ -324,7 +324,7 @@ pub async fn representation(
     let (Exchange { gateway, caller, .. }, key) = (exchange, &version.key);
     let mut resource = stored_version(gateway, owner, key, Some(version.version)).await?.resource;
     if exchange.withholds_texts.load(Ordering::Relaxed) {
-        let visible = Box::pin(guard::visible((gateway, caller), owner, key, resource)).await?;
+        let visible = Box::pin(guard::visible(gateway, caller, owner, key, resource)).await?;
         let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
         resource = visible.ok_or_else(missing)?;
     }

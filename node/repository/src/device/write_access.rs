@@ -18,9 +18,6 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 
-/// A caller and the gateway of the caller's tenant.
-pub type GatewayAndCaller<'a> = (&'a Gateway, &'a Caller);
-
 /// An authorised write to a device, to be audited after its commit.
 #[derive(Debug, Clone)]
 #[must_use]
@@ -44,17 +41,17 @@ pub enum Writer {
 
 impl Writer {
     /// Classifies the caller of a write.
-    pub fn of((gateway, caller): GatewayAndCaller<'_>) -> Self {
+    pub fn of(gateway: &Gateway, caller: &Caller) -> Self {
         if !matches!(caller.authority, Authority::Granted(_)) {
             return Self::Unchecked;
         }
-        user((gateway, caller)).map_or(Self::SendingSystem, |_| Self::User)
+        user(gateway, caller).map_or(Self::SendingSystem, |_| Self::User)
     }
 }
 
 /// Returns the permissions of the user behind a request. The device entity checks the scopes of an
 /// app.
-fn user((gateway, caller): GatewayAndCaller<'_>) -> Option<Authority> {
+fn user(gateway: &Gateway, caller: &Caller) -> Option<Authority> {
     gateway.runtime.user_authority(caller.access_request(), &gateway.patient(""))
 }
 
@@ -66,7 +63,8 @@ impl DeviceWrite {
     /// access is denied to the patient who was to be associated, that patient is reported as
     /// unknown.
     pub async fn check(
-        who: GatewayAndCaller<'_>,
+        gateway: &Gateway,
+        caller: &Caller,
         origin: &Origin,
         device: &EntityId,
         command: &Command,
@@ -83,12 +81,12 @@ impl DeviceWrite {
             | Command::Reattribute(_) => (AuditAction::Execute, "device-command"),
         };
         let mut write = Self::new(device, (action, operation), BTreeSet::new());
-        let writer = Writer::of(who);
+        let writer = Writer::of(gateway, caller);
         let is_report = writer == Writer::SendingSystem && action == AuditAction::Create;
         if writer == Writer::Unchecked || is_report {
             return Ok(write);
         }
-        let runtime = &who.0.runtime;
+        let runtime = &gateway.runtime;
         let snapshot = runtime.snapshot().await?;
         let known = Box::pin(runtime.cached_state::<Device>(&*snapshot, device)).await?;
         drop(snapshot);
@@ -98,7 +96,7 @@ impl DeviceWrite {
         // patients could reveal that this patient exists.
         let others = wearers(&known.state, command).into_iter().filter(|one| Some(*one) != named);
         write.patients = named.into_iter().chain(others).cloned().collect();
-        Box::pin(write.decide(who, origin, named)).await?;
+        Box::pin(write.decide(gateway, caller, origin, named)).await?;
         Ok(write)
     }
 
@@ -107,14 +105,15 @@ impl DeviceWrite {
     /// # Errors
     /// Fails like [`DeviceWrite::check`].
     pub(crate) async fn check_resource(
-        who: GatewayAndCaller<'_>,
+        gateway: &Gateway,
+        caller: &Caller,
         origin: &Origin,
         device: &EntityId,
         patients: BTreeSet<EntityId>,
         what: (AuditAction, &str),
     ) -> Result<Self, SubmitError> {
         let write = Self::new(device, what, patients);
-        write.decide(who, origin, None).await?;
+        write.decide(gateway, caller, origin, None).await?;
         Ok(write)
     }
 
@@ -131,11 +130,12 @@ impl DeviceWrite {
     /// identifies the patient.
     async fn decide(
         &self,
-        (gateway, caller): GatewayAndCaller<'_>,
+        gateway: &Gateway,
+        caller: &Caller,
         origin: &Origin,
         named: Option<&EntityId>,
     ) -> Result<(), SubmitError> {
-        let Some(authority) = user((gateway, caller)) else { return Ok(()) };
+        let Some(authority) = user(gateway, caller) else { return Ok(()) };
         let runtime = &gateway.runtime;
         let request = AccessRequest { authority: &authority, ..caller.access_request() };
         let (action, operation) = (self.action, self.operation.as_str());
@@ -168,7 +168,8 @@ impl DeviceWrite {
     /// Returns [`SubmitError`] if the record cannot be committed.
     pub async fn record(
         &self,
-        (gateway, caller): GatewayAndCaller<'_>,
+        gateway: &Gateway,
+        caller: &Caller,
         origin: &Origin,
     ) -> Result<(), SubmitError> {
         if self.patients.is_empty() {

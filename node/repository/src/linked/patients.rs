@@ -341,8 +341,8 @@ async fn find_embedded_patient(
     let Some(id) = id else { return Ok(None) };
     let named = resolve_patient_name(gateway, snapshot, id).await?;
     let NameMatch::Somebody(patient) = &named else { return Ok(Some(named)) };
-    let selected = (patient, Intent::Reference);
-    let conflict = described.verify(gateway, snapshot, selected, &|_| false).await?;
+    let conflict =
+        described.verify(gateway, snapshot, patient, Intent::Reference, &|_| false).await?;
     Ok(conflict.is_none().then_some(named))
 }
 

@@ -92,7 +92,7 @@ fn name_of(record: &AuditDraft) -> &str {
     record.operation.split(" {").next().unwrap_or_default()
 }
 
-/// Builds the event including the patients that the audit record lists: all of those in `asked`,
+/// Builds the event including the patients that the audit record lists: all those in `requested`,
 /// and others from among the first [`EVENT_PATIENTS_MAX`]. `detail` elements give the total number
 /// of patients and the number omitted.
 ///
@@ -102,7 +102,7 @@ fn name_of(record: &AuditDraft) -> &str {
 pub fn event_with_patients(
     entry: &TrailEntry,
     node: &str,
-    asked: &BTreeSet<String>,
+    requested: &BTreeSet<String>,
 ) -> Result<Value, SubmitError> {
     let mut event = event(entry, node);
     let (mut named, mut count) = (Vec::new(), 0_usize);
@@ -111,7 +111,7 @@ pub fn event_with_patients(
             return;
         }
         count += 1;
-        if count <= EVENT_PATIENTS_MAX || asked.contains(key) {
+        if count <= EVENT_PATIENTS_MAX || requested.contains(key) {
             named.push(patient_entity(key));
         }
     })?;
@@ -284,7 +284,7 @@ mod tests {
 
     use super::*;
 
-    fn shown(action: AuditAction, operation: &str, outcome: AuditOutcome) -> Value {
+    fn audit_event_for(action: AuditAction, operation: &str, outcome: AuditOutcome) -> Value {
         let record = AuditDraft {
             at: Timestamp::from_unix_micros(0),
             principal: PrincipalId::new("ada"),
@@ -319,7 +319,7 @@ mod tests {
             (AuditAction::Delete, "fhir-delete Observation", "PatientDelete", "D", "110150"),
         ];
         for (kind, operation, profile, action, client) in cells {
-            let event = shown(kind, operation, AuditOutcome::Done);
+            let event = audit_event_for(kind, operation, AuditOutcome::Done);
             let wanted = format!("{PROFILES}.{profile}");
             assert_eq!(event["meta"]["profile"], json!([wanted]), "{operation}");
             assert_eq!(event["action"], action);
@@ -340,7 +340,7 @@ mod tests {
     #[test]
     fn denied_access_declares_no_profile() {
         let code = schema_types::error_code::ErrorCode::AccessDenied;
-        let event = shown(AuditAction::Read, "show", AuditOutcome::Denied(code));
+        let event = audit_event_for(AuditAction::Read, "show", AuditOutcome::Denied(code));
         assert!(event["meta"].is_null() && event["outcome"] == "8", "{event}");
     }
 }

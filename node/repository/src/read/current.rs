@@ -47,6 +47,9 @@ pub async fn current(
         return Ok(None);
     }
     let known = identity::knowledge(gateway).await?;
-    let version = (loaded.sequence, last_recorded_at(snapshot, owner).await?);
-    Ok(Some(person(owner.key(), &loaded.state, version, &known.authorities).resource))
+    let recorded_at = last_recorded_at(snapshot, owner).await?;
+    Ok(Some(
+        person(owner.key(), &loaded.state, loaded.sequence, recorded_at, &known.authorities)
+            .resource,
+    ))
 }

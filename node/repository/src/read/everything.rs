@@ -92,13 +92,13 @@ async fn of_type(
         Err(error) if error.code == ErrorCode::AccessDenied => return Ok(Vec::new()),
         Err(error) => return Err(error),
     }
-    let mut shown = Vec::new();
+    let mut visible = Vec::new();
     for stored in all_rows(searcher, patient, resource_type).await? {
         let resource = stored::to_client_json(&stored, patient)?;
         let purpose = &searcher.caller.purpose;
-        shown.extend(resource.map(|resource| stored::for_purpose(resource, purpose)));
+        visible.extend(resource.map(|resource| stored::for_purpose(resource, purpose)));
     }
-    Ok(shown)
+    Ok(visible)
 }
 
 /// Builds a Bundle entry for a search match, with a `fullUrl` made from the resource's type and id.

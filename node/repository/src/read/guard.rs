@@ -32,9 +32,6 @@ use crate::linked::{self, BINARY, BUNDLE, DEVICE, mentions, redact};
 use crate::stored::{self, SUBSCRIPTION};
 use crate::subscription::creator;
 
-/// A caller and the gateway of the caller's tenant.
-pub type CallerContext<'a> = (&'a Gateway, &'a Caller);
-
 /// Returns whether these checks can hide an entire resource of this type stored under `owner`. If
 /// not, they can at most mask parts of it.
 pub(crate) fn applies(owner: &EntityId, resource_type: &str) -> bool {
@@ -55,7 +52,7 @@ pub fn can_hide(owner: &EntityId, withheld: &Withheld, resource_type: &str) -> b
 
 /// Returns whether the policies allow the caller to read data with a security label in general,
 /// independently of any specific patient.
-pub(crate) fn sees_label((gateway, caller): CallerContext<'_>, label: &str) -> bool {
+pub(crate) fn sees_label(gateway: &Gateway, caller: &Caller, label: &str) -> bool {
     let facts = Facts { labels: vec![label.to_owned()], ..Facts::default() };
     gateway.runtime.may_query(caller.access_request(), &gateway.patient("*"), facts)
 }
@@ -111,7 +108,8 @@ impl Decision {
 
     async fn record(
         self,
-        (gateway, caller): CallerContext<'_>,
+        gateway: &Gateway,
+        caller: &Caller,
         key: &ResourceKey,
     ) -> Result<(), SubmitError> {
         if let Some(patient) = self.refused_by {
@@ -133,21 +131,23 @@ fn operation(key: &ResourceKey) -> String {
 
 /// Makes the access decision for a resource. `resource` is null for a deletion.
 async fn decide(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     resource: &Value,
 ) -> Result<Decision, SubmitError> {
-    let mut decision = decide_content(who, owner, key, resource).await?;
+    let mut decision = decide_content(gateway, caller, owner, key, resource).await?;
     let is_divisible = !linked::is_indivisible(&key.resource_type);
     if owner.kind() == EntityKind::Patient && is_divisible && !decision.is_hidden {
-        decision.undisplayed = displays::withheld(who, owner, resource).await?;
+        decision.undisplayed = displays::withheld(gateway, caller, owner, resource).await?;
     }
     Ok(decision)
 }
 
 async fn decide_content(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     resource: &Value,
@@ -162,13 +162,14 @@ async fn decide_content(
         return Ok(Decision { is_hidden, ..Decision::default() });
     }
     if is_measured {
-        return wearer::decide((gateway, caller), &snapshot, owner, key, resource).boxed().await;
+        return wearer::decide(gateway, caller, &snapshot, owner, key, resource).boxed().await;
     }
-    decide_linked((gateway, caller), &snapshot, owner, key, resource).boxed().await
+    decide_linked(gateway, caller, &snapshot, owner, key, resource).boxed().await
 }
 
 async fn decide_linked(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     key: &ResourceKey,
@@ -176,9 +177,9 @@ async fn decide_linked(
 ) -> Result<Decision, SubmitError> {
     let labels = security_labels(resource);
     if linked::is_cohort(resource) {
-        return Box::pin(cohort::decide((gateway, caller), snapshot, resource, &labels)).await;
+        return Box::pin(cohort::decide(gateway, caller, snapshot, resource, &labels)).await;
     }
-    shared::decide((gateway, caller), snapshot, owner, key, resource, &labels).await
+    shared::decide(gateway, caller, snapshot, owner, key, resource, &labels).await
 }
 
 /// Returns the part of a resource that the caller may see, for search matching. Writes no audit
@@ -188,44 +189,48 @@ async fn decide_linked(
 ///
 /// Fails if the data needed for the access decision cannot be read.
 pub async fn visible(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     resource: Value,
 ) -> Result<Option<Value>, SubmitError> {
-    Ok(decide(who, owner, key, &resource).await?.apply(resource))
+    Ok(decide(gateway, caller, owner, key, &resource).await?.apply(resource))
 }
 
 /// Returns whether the caller may see the entire resource. Writes no audit record.
 pub(crate) async fn is_fully_visible(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     resource: &Value,
 ) -> Result<bool, SubmitError> {
-    let decision = decide_content(who, owner, key, resource).await?;
+    let decision = decide_content(gateway, caller, owner, key, resource).await?;
     Ok(!decision.is_hidden && decision.withheld.is_empty())
 }
 
 /// Whether a resource has display texts or narratives that the caller may not see.
 pub(crate) async fn withholds_texts(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     resource: &Value,
 ) -> Result<bool, SubmitError> {
-    Ok(!decide(who, owner, key, resource).await?.undisplayed.is_empty())
+    Ok(!decide(gateway, caller, owner, key, resource).await?.undisplayed.is_empty())
 }
 
 /// Whether replacing or deleting a resource would remove references that are masked for the caller.
 pub(crate) async fn would_lose(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     former: &Value,
     new: Option<&Value>,
 ) -> Result<bool, SubmitError> {
-    let decision = decide_content(who, owner, key, former).await?;
+    let decision = decide_content(gateway, caller, owner, key, former).await?;
     let is_masked = decision.is_reader && !decision.is_hidden && !decision.withheld.is_empty();
     Ok(is_masked && new.is_none_or(|new| !decision.withheld.is_subset(&patients::names_in(new))))
 }
@@ -233,26 +238,28 @@ pub(crate) async fn would_lose(
 /// Audits the access for each patient concerned, then returns the part of the resource that may be
 /// sent to the caller.
 pub(crate) async fn disclose(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     key: &ResourceKey,
     resource: Value,
 ) -> Result<Option<Value>, SubmitError> {
-    let decision = decide(who, owner, key, &resource).await?;
+    let decision = decide(gateway, caller, owner, key, &resource).await?;
     let resource = decision.apply(resource);
-    decision.record(who, key).await?;
+    decision.record(gateway, caller, key).await?;
     Ok(resource)
 }
 
 /// Audits a match that came from [`visible`]; returns whether it may still be sent.
 pub(crate) async fn audit_match(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     found: &FoundMatch,
 ) -> Result<bool, SubmitError> {
     let key = found.key();
-    let decision = decide_content(who, &found.owner, &key, &found.resource).await?;
+    let decision = decide_content(gateway, caller, &found.owner, &key, &found.resource).await?;
     let is_shown = !decision.is_hidden && decision.withheld.is_empty();
-    decision.record(who, &key).await?;
+    decision.record(gateway, caller, &key).await?;
     Ok(is_shown)
 }
 
@@ -262,7 +269,8 @@ pub(crate) async fn audit_match(
 ///
 /// Fails if the resource or the data for the access decision cannot be read, or auditing fails.
 pub async fn disclose_stored(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     mut stored: StoredResource,
 ) -> Result<Option<StoredResource>, SubmitError> {
@@ -275,13 +283,13 @@ pub async fn disclose_stored(
         return Ok(Some(stored));
     }
     let body = body(owner, &stored)?;
-    let decision = Box::pin(decide(who, owner, &key, &body)).await?;
+    let decision = Box::pin(decide(gateway, caller, owner, &key, &body)).await?;
     let is_shown = !decision.is_hidden;
     if decision.is_redacted()
         && let Some(masked) = decision.apply(body)
     {
         stored.body = StoredBody::Json(Phi::new(masked.to_string().into_bytes()));
     }
-    Box::pin(decision.record(who, &key)).await?;
+    Box::pin(decision.record(gateway, caller, &key)).await?;
     Ok(is_shown.then_some(stored))
 }

@@ -76,15 +76,15 @@ pub async fn history(
     let page: HistoryPage = match of {
         HistoryScope::Resource(key) => {
             scopes.require(&key.resource_type, READ).await?;
-            timeline::of_resource((gateway, caller), key.clone(), &question, after).await?
+            timeline::of_resource(gateway, caller, key.clone(), &question, after).await?
         }
         HistoryScope::Type(name) => {
             scopes.require(name, SEARCH).await?;
-            timeline::of_types((gateway, caller), &[name], &question, after).await?
+            timeline::of_types(gateway, caller, &[name], &question, after).await?
         }
         HistoryScope::All => {
             let names = scopes.require_types(&[], SEARCH).await?;
-            timeline::of_types((gateway, caller), &names, &question, after).await?
+            timeline::of_types(gateway, caller, &names, &question, after).await?
         }
     };
     let next = match page.next {

@@ -85,8 +85,9 @@ pub(crate) async fn with_current_demographics(
         return Ok(written);
     }
     let known = identity::knowledge(gateway).await?;
-    let version = (loaded.sequence, last_recorded_at(snapshot, patient).await?);
-    let now = person(patient.key(), &loaded.state, version, &known.authorities);
+    let recorded_at = last_recorded_at(snapshot, patient).await?;
+    let now =
+        person(patient.key(), &loaded.state, loaded.sequence, recorded_at, &known.authorities);
     let mut resource = written.resource;
     for member in newer {
         overlay_element(&mut resource, member, now.resource.get(member));

@@ -310,7 +310,7 @@ impl Scopes {
         let Some(own) = &self.0 else { return error };
         let entity = owner.cloned().unwrap_or_else(|| own.gateway.directory(resource_type));
         let operation = format!("fhir-{verb} {resource_type}");
-        Box::pin(audit_failed_read(&own.gateway, &own.caller, (entity, &operation), error)).await
+        Box::pin(audit_failed_read(&own.gateway, &own.caller, entity, &operation, error)).await
     }
 }
 
@@ -364,9 +364,10 @@ impl Restriction {
         if of == SUBSCRIPTION {
             let id = resource["id"].as_str().unwrap_or_default();
             let snapshot = self.gateway.runtime.snapshot().await?;
-            let made = registration(&*snapshot, &self.gateway.tenant, id).await?;
-            return Ok(made.is_none_or(|made| {
-                scoped_grant(&made.authority).is_some_and(|by| has(&self.records, &by.patient))
+            let registered = registration(&*snapshot, &self.gateway.tenant, id).await?;
+            return Ok(registered.is_none_or(|registered| {
+                scoped_grant(&registered.authority)
+                    .is_some_and(|by| has(&self.records, &by.patient))
             }));
         }
         if actions.contains(['r', 's']) && linked::is_outside(owner, of) {

@@ -84,7 +84,7 @@ pub async fn may_see_version(
         let body = stored.map(|one| guard::body(owner, &one)).transpose()?.unwrap_or_default();
         // Subscription criteria are evaluated on the whole resource, so the caller must be allowed
         // to see all of it.
-        if !guard::is_fully_visible((gateway, caller), owner, key, &body).await? {
+        if !guard::is_fully_visible(gateway, caller, owner, key, &body).await? {
             return Ok(false);
         }
     }

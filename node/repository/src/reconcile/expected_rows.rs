@@ -150,12 +150,13 @@ async fn person_rows(
     };
     keys.extend(search_index_rows(patient, &stored)?);
     let gateway = gateway.of_tenant(patient.tenant());
-    let shown = current::current(&gateway, snapshot, patient, ("Patient", id)).await;
-    let shown = shown.map_err(|error| match error.code == ErrorCode::DataDamaged {
+    let rendered = current::current(&gateway, snapshot, patient, ("Patient", id)).await;
+    let rendered = rendered.map_err(|error| match error.code == ErrorCode::DataDamaged {
         true => SubmitError::Damaged { place: "Patient resource".to_owned() },
         false => SubmitError::Overloaded { what: "reading a patient", retry_after_ms: 0 },
     })?;
-    let mut needed = shown.map(|shown| search_index::rows(patient, &shown)).unwrap_or_default();
+    let mut needed =
+        rendered.map(|rendered| search_index::rows(patient, &rendered)).unwrap_or_default();
     keys.retain(|key| needed.remove(key));
     Ok(keys)
 }

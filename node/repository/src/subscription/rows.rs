@@ -437,10 +437,11 @@ pub async fn commit_cursor(
 pub async fn commit_progress(
     runtime: &Runtime,
     snapshot: &Arc<dyn Snapshot>,
-    place: (&TenantId, &str),
+    tenant: &TenantId,
+    id: &str,
     progress: &Progress,
 ) -> Result<bool, SubmitError> {
-    commit_progress_with(runtime, snapshot, place, progress, &[], Vec::new()).await
+    commit_progress_with(runtime, snapshot, tenant, id, progress, &[], Vec::new()).await
 }
 
 /// Commits a subscriber's progress together with other rows, unless the progress or a range in
@@ -452,7 +453,8 @@ pub async fn commit_progress(
 pub async fn commit_progress_with(
     runtime: &Runtime,
     snapshot: &Arc<dyn Snapshot>,
-    (tenant, id): (&TenantId, &str),
+    tenant: &TenantId,
+    id: &str,
     progress: &Progress,
     read: &[KeyRange],
     mut rows: Vec<Mutation>,

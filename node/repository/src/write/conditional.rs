@@ -56,7 +56,8 @@ pub(crate) async fn only_match(
 /// the write fails.
 pub async fn update(
     exchange: &Exchange,
-    (resource_type, query): (&'static str, &str),
+    resource_type: &'static str,
+    query: &str,
     if_match: Option<u64>,
 ) -> Result<WriteResult, ApiError> {
     let sent = parse_and_validate(exchange, resource_type, None).await?;
@@ -91,8 +92,7 @@ pub async fn update(
                 if let Some(own) = own {
                     check_is_free(gateway, &*snapshot, resource_type, own).await?;
                 }
-                let condition = (resource_type, query);
-                let claim = claim(gateway, &*snapshot, condition, sent.value()).await?;
+                let claim = claim(gateway, &*snapshot, resource_type, query, sent.value()).await?;
                 // A client-supplied id may have been used before, so it is written as an update.
                 // Only a generated id is written as a create.
                 let is_drawn = own.is_none();
@@ -101,8 +101,9 @@ pub async fn update(
         };
         resource.set_id(found.as_deref().unwrap_or(&new_id));
         let resource = &resource;
-        let wanted = WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim };
-        let planned = plan(exchange, &*snapshot, wanted).await?;
+        let request =
+            WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim };
+        let planned = plan(exchange, &*snapshot, request).await?;
         drop(snapshot);
         if let WriteAttempt::Done(written) = try_to_store(exchange, planned, &operation).await? {
             return Ok(written);
@@ -134,8 +135,10 @@ async fn check_is_free(
 /// Fails if the condition does not match exactly one resource or the patch fails.
 pub async fn patch_match(
     exchange: &Exchange,
-    (resource_type, query): (&'static str, &str),
-    how: (&Patch, Option<u64>),
+    resource_type: &'static str,
+    query: &str,
+    changes: &Patch,
+    if_match: Option<u64>,
 ) -> Result<WriteResult, ApiError> {
     let gateway = &exchange.gateway;
     let snapshot = gateway.runtime.snapshot().await?;
@@ -146,7 +149,7 @@ pub async fn patch_match(
         return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
     };
     let key = ResourceKey { resource_type: resource_type.to_owned(), id };
-    Box::pin(patch(exchange, key, how)).await
+    Box::pin(patch(exchange, key, (changes, if_match))).await
 }
 
 /// Atomically deletes the resources that match the condition: at most one, or as many as `_count`
@@ -157,7 +160,8 @@ pub async fn patch_match(
 /// Fails if the condition is invalid, too many resources match or the deletion fails.
 pub async fn delete_matches(
     exchange: &Exchange,
-    (resource_type, query): (&'static str, &str),
+    resource_type: &'static str,
+    query: &str,
     if_match: Option<u64>,
 ) -> Result<WriteResult, ApiError> {
     let is_count = |pair: &str| pair.split('=').next() == Some(COUNT);
@@ -181,7 +185,7 @@ pub async fn delete_matches(
         }
         let mut planned = Vec::with_capacity(found.len());
         for (index, id) in found.iter().enumerate() {
-            planned.extend(plan_delete(exchange, &*snapshot, (index, key(id)), if_match).await?);
+            planned.extend(plan_delete(exchange, &*snapshot, index, key(id), if_match).await?);
         }
         drop(snapshot);
         let is_rebased = planned.iter().any(|one| one.is_rebased);

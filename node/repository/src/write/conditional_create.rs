@@ -62,7 +62,8 @@ impl UsedClaims {
 pub(crate) async fn claim(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
-    (resource_type, condition): (&str, &str),
+    resource_type: &str,
+    condition: &str,
     resource: &Value,
 ) -> Result<CreateClaim, ApiError> {
     let mut stated = pairs(condition)?;

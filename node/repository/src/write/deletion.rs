@@ -29,10 +29,11 @@ use crate::{patient_reference, search_index};
 pub(crate) async fn plan_delete(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    wanted: (usize, ResourceKey),
+    index: usize,
+    key: ResourceKey,
     if_match: Option<u64>,
 ) -> Result<Option<PlannedWrite>, ApiError> {
-    match plan_removal(exchange, snapshot, wanted, if_match).await? {
+    match plan_removal(exchange, snapshot, index, key, if_match).await? {
         Some(planned) => check_content(exchange, snapshot, planned).boxed().await.map(Some),
         None => Ok(None),
     }
@@ -41,7 +42,8 @@ pub(crate) async fn plan_delete(
 async fn plan_removal(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    (index, mut key): (usize, ResourceKey),
+    index: usize,
+    mut key: ResourceKey,
     if_match: Option<u64>,
 ) -> Result<Option<PlannedWrite>, ApiError> {
     let tenant = &exchange.gateway.tenant;

@@ -117,8 +117,8 @@ impl DerivedWriter {
         message: MessageDigest,
         received_at: Timestamp,
     ) -> Self {
-        let sent = (source, message, received_at);
-        let exchange = Exchange::internal(gateway, caller, sent, (Bytes::new(), Bytes::new()));
+        let exchange =
+            Exchange::internal(gateway, caller, source, message, received_at, Bytes::new());
         Self { exchange }
     }
 
@@ -168,7 +168,7 @@ impl DerivedWriter {
             return Err(problems.into());
         }
         let (digest, mode) = (content_digest(&resource), WriteMode::Update);
-        let wanted = WriteRequest {
+        let request = WriteRequest {
             index: 0,
             mode,
             if_match,
@@ -177,7 +177,7 @@ impl DerivedWriter {
             prefix: "",
             claim: None,
         };
-        plan(&self.exchange, snapshot, wanted).await
+        plan(&self.exchange, snapshot, request).await
     }
 
     /// Stores new resources in one commit. A conflict with a concurrent write is a transient error.
@@ -225,11 +225,11 @@ pub async fn find_unique_by_identifier(
 ) -> Result<Option<String>, ApiError> {
     let text = |name: &str| identifier.get(name).and_then(Value::as_str);
     let (Some(system), Some(value)) = (text("system"), text("value")) else { return Ok(None) };
-    let asked = [(
+    let requested = [(
         "identifier".to_owned(),
         format!("{}|{}", escape_search_value(system), escape_search_value(value)),
     )];
-    let mut found = condition::matching_ids(gateway, resource_type, &asked).await?;
+    let mut found = condition::matching_ids(gateway, resource_type, &requested).await?;
     Ok(if found.len() == 1 { found.pop() } else { None })
 }
 
@@ -245,11 +245,11 @@ pub async fn find_by_identifier_value(
     resource_type: &str,
     value: &str,
 ) -> Result<Vec<String>, ApiError> {
-    let asked = [
+    let requested = [
         ("patient".to_owned(), patient.key().to_owned()),
         ("identifier".to_owned(), escape_search_value(value)),
     ];
-    match condition::matching_ids(gateway, resource_type, &asked).await {
+    match condition::matching_ids(gateway, resource_type, &requested).await {
         Err(error) if !error.is_transient() => Ok(Vec::new()),
         found => found,
     }

@@ -34,11 +34,11 @@ pub(crate) async fn check_write(
     if resource_type == DEVICE {
         return Ok(Vec::from_iter(dissociation(exchange, former, new)));
     }
-    let who = (&exchange.gateway, &exchange.caller);
+    let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     let (mut device, mut patients) = (None, BTreeSet::new());
     for version in [former, new].into_iter().flatten() {
-        if applies(version.0, resource_type) && Writer::of(who) == Writer::User {
-            patients.extend(wearer(who.0, snapshot, version).await?);
+        if applies(version.0, resource_type) && Writer::of(gateway, caller) == Writer::User {
+            patients.extend(wearer(gateway, snapshot, version).await?);
             device = Some(version.0);
         }
     }
@@ -51,7 +51,8 @@ pub(crate) async fn check_write(
         }
     };
     let origin = exchange.origin("");
-    let write = DeviceWrite::check_resource(who, &origin, device, patients, what).await?;
+    let write =
+        DeviceWrite::check_resource(gateway, caller, &origin, device, patients, what).await?;
     Ok(vec![FollowUp::AuditWearers(write)])
 }
 

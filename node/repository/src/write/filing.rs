@@ -37,8 +37,14 @@ pub(crate) fn node() -> Caller {
 
 /// Returns the context for an internal write that has no source message.
 pub(crate) fn exchange(gateway: &Gateway, caller: &Caller) -> Exchange {
-    let origin = (SourceId::new(NAME), MessageDigest::default(), gateway.runtime.now());
-    Exchange::internal(gateway, caller, origin, (Bytes::new(), Bytes::new()))
+    Exchange::internal(
+        gateway,
+        caller,
+        SourceId::new(NAME),
+        MessageDigest::default(),
+        gateway.runtime.now(),
+        Bytes::new(),
+    )
 }
 
 /// Commits writes without their follow-ups, which already ran when the content was first received.
@@ -62,9 +68,9 @@ pub(crate) async fn rewrite(
     let snapshot = RenewedSnapshot::begin(&exchange.gateway.runtime).await?;
     let resource = &Resource::from_value(resource)?;
     let (mode, if_match, digest) = (WriteMode::Update, Some(version), content_digest(resource));
-    let wanted =
+    let request =
         WriteRequest { index: 0, mode, if_match, resource, digest, prefix: "", claim: None };
-    let planned = Box::pin(plan(exchange, &snapshot, wanted)).await?;
+    let planned = Box::pin(plan(exchange, &snapshot, request)).await?;
     commit(exchange, operation, vec![planned]).await
 }
 

@@ -77,7 +77,7 @@ pub(crate) async fn of(
     snapshot: &dyn Snapshot,
     facts: &FhirFacts,
     owner: &EntityId,
-    wanted: &WriteRequest<'_>,
+    request: &WriteRequest<'_>,
 ) -> Result<Vec<FollowUp>, ApiError> {
     let mut follow_ups = Vec::new();
     if let Some(patient) = wearer(exchange, facts) {
@@ -85,10 +85,10 @@ pub(crate) async fn of(
         follow_ups.push(FollowUp::Associate { device, patient });
     }
     if !facts.links.is_empty() {
-        let merges = links::plan(exchange, snapshot, facts, wanted.digest, owner);
+        let merges = links::plan(exchange, snapshot, facts, request.digest, owner);
         follow_ups.extend(merges.boxed().await?);
     }
-    follow_ups.extend(device_values::follow_up(owner, wanted.resource.value(), facts)?);
+    follow_ups.extend(device_values::follow_up(owner, request.resource.value(), facts)?);
     Ok(follow_ups)
 }
 
@@ -120,30 +120,30 @@ pub(crate) async fn run(
     for (number, (index, follow_up)) in follow_ups.into_iter().enumerate() {
         let command_id = CommandId::new(format!("{}+{number}", stored_by.command_id));
         let origin = Origin { command_id, ..stored_by.clone() };
-        let patience = exchange.patience;
+        let backoff = exchange.backoff;
         let (what, result) = match follow_up {
             FollowUp::Merge { effect: LinkEffect::Never, .. } => continue,
             FollowUp::Merge { effect: LinkEffect::IfRepeated, .. } if !is_repeat => continue,
             FollowUp::Merge { survivor, retired, .. } => {
                 let work = || merge(exchange, &origin, survivor.clone(), retired.clone());
-                ("merge", patience.retry_while_overloaded(work).await)
+                ("merge", backoff.retry_while_overloaded(work).await)
             }
             FollowUp::Associate { device, patient } => {
                 let command = Command::Associate { patient, at: exchange.received_at };
                 let work = || send(exchange, &origin, &device, command.clone());
-                ("device association", patience.retry_while_overloaded(work).await)
+                ("device association", backoff.retry_while_overloaded(work).await)
             }
             FollowUp::Dissociate { device, patient } => {
                 let work = || dissociate(exchange, &origin, &device, &patient);
-                ("end of the device association", patience.retry_while_overloaded(work).await)
+                ("end of the device association", backoff.retry_while_overloaded(work).await)
             }
             FollowUp::AuditWearers(write) => {
-                let who = (&exchange.gateway, &exchange.caller);
-                ("audit record", write.record(who, &origin).await)
+                let (gateway, caller) = (&exchange.gateway, &exchange.caller);
+                ("audit record", write.record(gateway, caller, &origin).await)
             }
             FollowUp::DeviceValues { device, observations } => {
                 let work = || device_values::forward(exchange, &origin, &device, &observations);
-                ("device values", patience.retry_while_overloaded(work).await)
+                ("device values", backoff.retry_while_overloaded(work).await)
             }
             FollowUp::Audit(write) => ("audit record", write.record(exchange, &origin).await),
             FollowUp::File(key) => {
@@ -227,8 +227,8 @@ async fn send(
     command: Command,
 ) -> Result<(), SubmitError> {
     let Exchange { gateway, caller, .. } = exchange;
-    let write = DeviceWrite::check((gateway, caller), origin, device, &command).await?;
+    let write = DeviceWrite::check(gateway, caller, origin, device, &command).await?;
     let envelope = gateway.envelope(caller, origin, device.clone(), command);
     gateway.runtime.submit::<Device>(envelope, follow_attachments(exchange)).await?;
-    write.record((gateway, caller), origin).await
+    write.record(gateway, caller, origin).await
 }

@@ -102,9 +102,9 @@ impl SharedWrite {
             && !redact::is_labelled(former);
         if !is_lost {
             Box::pin(check_visible(exchange, self.mode, owner, former)).await?;
-            let who = (&exchange.gateway, &exchange.caller);
+            let (gateway, caller) = (&exchange.gateway, &exchange.caller);
             is_lost = !is_system(exchange)
-                && guard::would_lose(who, owner, &self.key, former, new).await?;
+                && guard::would_lose(gateway, caller, owner, &self.key, former, new).await?;
         }
         if is_lost {
             let reason = "parts of this resource are withheld from the caller and would be lost \
@@ -235,9 +235,9 @@ async fn check_visible(
     };
     let (user, key) = (Caller { authority, ..caller.clone() }, key_of(former));
     let is_visible = if is_record(owner) {
-        guard::visible((gateway, &user), owner, &key, former.clone()).await?.is_some()
+        guard::visible(gateway, &user, owner, &key, former.clone()).await?.is_some()
     } else {
-        guard::is_fully_visible((gateway, &user), owner, &key, former).await?
+        guard::is_fully_visible(gateway, &user, owner, &key, former).await?
     };
     if is_visible {
         return Ok(());

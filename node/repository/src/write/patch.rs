@@ -278,9 +278,10 @@ async fn current(
                 return Err(missing());
             }
             let known = identity::knowledge(gateway).await?;
-            let version = (loaded.sequence, last_recorded_at(snapshot, &patient).await?);
-            let shown = person(&key.id, &loaded.state, version, &known.authorities);
-            let (resource, version) = (shown.resource, shown.version);
+            let recorded_at = last_recorded_at(snapshot, &patient).await?;
+            let rendered =
+                person(&key.id, &loaded.state, loaded.sequence, recorded_at, &known.authorities);
+            let (resource, version) = (rendered.resource, rendered.version);
             let digest = MessageDigest::default();
             return Ok(PatchedVersion { owner: patient, key, resource, version, digest });
         }
@@ -289,12 +290,13 @@ async fn current(
     let gone = || ApiError::new(ErrorCode::FhirGone, "the resource was deleted");
     let resource = stored::to_client_json(&stored, &owner.entity)?.ok_or_else(gone)?;
     let (version, updated_at) = (stored.meta.version, stored.meta.updated_at);
-    let mut shown = FoundResource { resource, version, updated_at };
+    let mut rendered = FoundResource { resource, version, updated_at };
     if key.resource_type == "Patient" {
-        shown = patient_overlay::with_current_demographics(gateway, snapshot, &owner.entity, shown)
-            .await?;
+        rendered =
+            patient_overlay::with_current_demographics(gateway, snapshot, &owner.entity, rendered)
+                .await?;
     }
-    let FoundResource { resource, version, .. } = shown;
+    let FoundResource { resource, version, .. } = rendered;
     let digest = stored.meta.digest;
     Ok(PatchedVersion { owner: owner.entity, key, resource, version, digest })
 }
@@ -308,8 +310,11 @@ async fn current(
 pub(crate) async fn plan_patch(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    (index, key, prefix): (usize, ResourceKey, &str),
-    (patch, if_match): (&Patch, Option<u64>),
+    index: usize,
+    key: ResourceKey,
+    prefix: &str,
+    patch: &Patch,
+    if_match: Option<u64>,
 ) -> Result<PlannedWrite, ApiError> {
     let before = current(exchange, snapshot, key).await?;
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
@@ -321,7 +326,8 @@ pub(crate) async fn plan_patch(
         scopes.check(stored, READ).await?;
     }
     if !crate::read::guard::is_fully_visible(
-        (gateway, caller),
+        gateway,
+        caller,
         &before.owner,
         &before.key,
         &before.resource,
@@ -331,7 +337,8 @@ pub(crate) async fn plan_patch(
         return Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"));
     }
     if crate::read::guard::withholds_texts(
-        (gateway, caller),
+        gateway,
+        caller,
         &before.owner,
         &before.key,
         &before.resource,
@@ -369,8 +376,8 @@ pub(crate) async fn plan_patch(
     let digest = if is_same { before.digest } else { content_digest(&resource) };
     let (mode, if_match) = (WriteMode::Update, Some(before.version));
     let resource = &resource;
-    let wanted = WriteRequest { index, mode, if_match, resource, digest, prefix, claim: None };
-    let planned = plan(exchange, snapshot, wanted).await?;
+    let request = WriteRequest { index, mode, if_match, resource, digest, prefix, claim: None };
+    let planned = plan(exchange, snapshot, request).await?;
     Ok(PlannedWrite { is_rebased: true, ..planned })
 }
 
@@ -383,12 +390,12 @@ pub(crate) async fn plan_patch(
 pub async fn patch(
     exchange: &Exchange,
     key: ResourceKey,
-    how: (&Patch, Option<u64>),
+    (patch, if_match): (&Patch, Option<u64>),
 ) -> Result<WriteResult, ApiError> {
     let operation = format!("fhir-patch {}", key.resource_type);
     for _ in 0..CONFLICT_ATTEMPTS_MAX {
         let snapshot = exchange.gateway.runtime.snapshot().await?;
-        let planned = plan_patch(exchange, &*snapshot, (0, key.clone(), ""), how).await?;
+        let planned = plan_patch(exchange, &*snapshot, 0, key.clone(), "", patch, if_match).await?;
         drop(snapshot);
         if let WriteAttempt::Done(written) = try_to_store(exchange, planned, &operation).await? {
             return Ok(written);

@@ -26,7 +26,7 @@ pub(crate) async fn prepare(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     former: Option<&Value>,
-    wanted: &WriteRequest<'_>,
+    request: &WriteRequest<'_>,
     patch: &mut DemographicsPatch,
 ) -> Result<Vec<CreateClaim>, ApiError> {
     let gateway = &exchange.gateway;
@@ -34,7 +34,7 @@ pub(crate) async fn prepare(
     let stored = &loaded.state.demographics.identifiers;
     if stored.is_empty() {
         if exchange.subjects.contains_key(owner) {
-            let found = DescribedPatient::of(wanted.resource.value());
+            let found = DescribedPatient::of(request.resource.value());
             if found.resolve(gateway, snapshot).await?.is_ok_and(|found| found.is_known) {
                 let reason = "another input has created the patient meanwhile";
                 return Err(ApiError::new(ErrorCode::PatientMismatch, reason));
@@ -42,7 +42,7 @@ pub(crate) async fn prepare(
         }
         return Ok(number_claims(gateway, snapshot, &patch.identifiers).await?);
     }
-    if wanted.if_match.is_some() {
+    if request.if_match.is_some() {
         let authorities = &identity::knowledge(gateway).await?.authorities;
         let is_listed = |resource: &Value, one: &Identifier| {
             resource_index::identifiers(resource).into_iter().any(|(system, value)| {
@@ -56,7 +56,7 @@ pub(crate) async fn prepare(
         let is_removed = |one: &&Identifier| {
             one.is_of_person()
                 && former.is_none_or(|former| is_listed(former, one))
-                && !is_listed(wanted.resource.value(), one)
+                && !is_listed(request.resource.value(), one)
         };
         patch.details.removed_identifiers = stored.iter().filter(is_removed).cloned().collect();
     }

@@ -128,9 +128,9 @@ pub(crate) fn without_version(mut resource: Resource) -> Resource {
 pub(crate) async fn plan(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    wanted: WriteRequest<'_>,
+    request: WriteRequest<'_>,
 ) -> Result<PlannedWrite, ApiError> {
-    plan_at(exchange, snapshot, wanted, None).await
+    plan_at(exchange, snapshot, request, None).await
 }
 
 /// Plans a create or an update. `expected` is the resource's patient, if other entries of the
@@ -138,10 +138,10 @@ pub(crate) async fn plan(
 pub(crate) async fn plan_at(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    wanted: WriteRequest<'_>,
+    request: WriteRequest<'_>,
     expected: Option<&EntityId>,
 ) -> Result<PlannedWrite, ApiError> {
-    let planned = plan_write(exchange, snapshot, wanted, expected).await?;
+    let planned = plan_write(exchange, snapshot, request, expected).await?;
     check_content(exchange, snapshot, planned).boxed().await
 }
 
@@ -150,27 +150,29 @@ pub(crate) async fn plan_at(
 pub(crate) async fn plan_write(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    wanted: WriteRequest<'_>,
+    request: WriteRequest<'_>,
     expected: Option<&EntityId>,
 ) -> Result<PlannedWrite, ApiError> {
     let renamed =
-        patient_reference::with_patient_keys(exchange, snapshot, wanted.resource, wanted.mode)
+        patient_reference::with_patient_keys(exchange, snapshot, request.resource, request.mode)
             .await?;
-    let wanted = WriteRequest { resource: renamed.as_ref().unwrap_or(wanted.resource), ..wanted };
-    let computed = telemedicine::with_computed_elements(wanted.resource);
-    let wanted = WriteRequest { resource: computed.as_ref().unwrap_or(wanted.resource), ..wanted };
-    let subscribed = register(exchange, snapshot, wanted.resource).await?;
-    let resource = subscribed.as_ref().map_or(wanted.resource, |one| &one.resource);
-    let wanted = WriteRequest { resource, ..wanted };
-    let mut facts = extract(wanted.resource, &exchange.extract_context());
+    let request =
+        WriteRequest { resource: renamed.as_ref().unwrap_or(request.resource), ..request };
+    let computed = telemedicine::with_computed_elements(request.resource);
+    let request =
+        WriteRequest { resource: computed.as_ref().unwrap_or(request.resource), ..request };
+    let subscribed = register(exchange, snapshot, request.resource).await?;
+    let resource = subscribed.as_ref().map_or(request.resource, |one| &one.resource);
+    let request = WriteRequest { resource, ..request };
+    let mut facts = extract(request.resource, &exchange.extract_context());
     check_facts(&facts)?;
     let owner =
         owner::determine_owner(&exchange.gateway, snapshot, &facts, resource, expected).await?;
     let (resource_type, id) = (facts.resource_type, facts.id.clone().unwrap_or_default());
     let (claim, recorded) =
-        resolve_address(exchange, snapshot, &owner, resource_type, &id, &wanted).await?;
+        resolve_address(exchange, snapshot, &owner, resource_type, &id, &request).await?;
     let AddressClaim { mut rows, mut preconditions, moved_from, former } = claim;
-    test_data::check_resource(&exchange.gateway, &owner, wanted.resource, former.as_ref())?;
+    test_data::check_resource(&exchange.gateway, &owner, request.resource, former.as_ref())?;
     let labelled = match (&recorded, &former) {
         (Some(recorded), _) => recorded.labelled(resource),
         (None, Some(old)) => {
@@ -178,45 +180,46 @@ pub(crate) async fn plan_write(
         }
         (None, None) => None,
     };
-    let wanted = WriteRequest { resource: labelled.as_ref().unwrap_or(wanted.resource), ..wanted };
+    let request =
+        WriteRequest { resource: labelled.as_ref().unwrap_or(request.resource), ..request };
     if labelled.is_some() {
-        facts.marks = extract(wanted.resource, &exchange.extract_context()).marks;
+        facts.marks = extract(request.resource, &exchange.extract_context()).marks;
     }
     let before = former.as_ref().map(|(owner, former)| (owner, former));
-    rows.extend(search_index::changed_rows(&owner, wanted.resource.value(), before));
+    rows.extend(search_index::changed_rows(&owner, request.resource.value(), before));
     rows.extend(subscribed.as_ref().map(|one| one.row.clone()));
-    if let Some(claim) = wanted.claim.clone() {
+    if let Some(claim) = request.claim.clone() {
         rows.push(claim.row);
         preconditions.push(claim.precondition);
     }
     rows.extend(linked::index_rows(&owner, resource.value(), &exchange.base_url));
     let versions = (before, Some((&owner, resource.value())));
-    let mut follow_ups = writes::check(exchange, snapshot, wanted.mode, versions).boxed().await?;
+    let mut follow_ups = writes::check(exchange, snapshot, request.mode, versions).boxed().await?;
     follow_ups.extend(
-        device_wearers::check_write(exchange, snapshot, wanted.mode, versions).boxed().await?,
+        device_wearers::check_write(exchange, snapshot, request.mode, versions).boxed().await?,
     );
-    follow_ups.extend(follow_up::of(exchange, snapshot, &facts, &owner, &wanted).await?);
+    follow_ups.extend(follow_up::of(exchange, snapshot, &facts, &owner, &request).await?);
     if let Some(stay) = &mut facts.encounter {
         stay.id = derived::resolve_encounter_key(snapshot, &owner, &id).await?;
     }
     let former = former.as_ref().map(|(_, former)| former);
     let mut number_claims = Vec::new();
     if let Some(patch) = facts.demographics.as_mut().filter(|_| resource_type == "Patient") {
-        let prepared = patient::prepare(exchange, snapshot, &owner, former, &wanted, patch);
+        let prepared = patient::prepare(exchange, snapshot, &owner, former, &request, patch);
         number_claims = prepared.boxed().await?;
     }
-    let versions = (Some(wanted.resource.value()), former);
+    let versions = (Some(request.resource.value()), former);
     let companions = telemedicine::companions(exchange, snapshot, versions).await?;
-    let write = write(exchange, &wanted, &mut facts, &owner);
+    let write = write(exchange, &request, &mut facts, &owner);
     let planned = PlannedWrite {
-        index: wanted.index,
+        index: request.index,
         rows,
         preconditions,
         number_claims,
         follow_ups,
         moved_from,
         companions,
-        is_claimed: wanted.claim.is_some(),
+        is_claimed: request.claim.is_some(),
         ..PlannedWrite::plain(owner, write)
     };
     Ok(with_base(planned, recorded.as_ref()))
@@ -246,11 +249,12 @@ async fn resolve_address(
     owner: &EntityId,
     resource_type: &str,
     id: &str,
-    wanted: &WriteRequest<'_>,
+    request: &WriteRequest<'_>,
 ) -> Result<(AddressClaim, Option<ForeignBase>), ApiError> {
     // An id generated for this request cannot be in use yet, so skip the lookup; the precondition
     // verifies it. This does not apply in bundles, where the client may choose the id.
-    let is_drawn = wanted.mode == WriteMode::Create && wanted.prefix.is_empty() && !exchange.once();
+    let is_drawn =
+        request.mode == WriteMode::Create && request.prefix.is_empty() && !exchange.once();
     let address = (resource_type, id);
     if is_drawn {
         return Ok((address::claim(owner, address, None)?, None));
@@ -258,7 +262,7 @@ async fn resolve_address(
     let holder = address::holder(snapshot, &exchange.gateway.tenant, address).await?;
     let claim = address::claim(owner, address, holder.as_ref())?;
     if let Some(former) = &claim.moved_from {
-        former.check(wanted.mode, wanted.if_match)?;
+        former.check(request.mode, request.if_match)?;
     }
     let shown = holder.as_ref().and_then(|holder| holder.foreign);
     let is_person = resource_type == "Patient" && claim.moved_from.is_none();
@@ -283,7 +287,7 @@ async fn resolve_address(
     let key = ResourceKey { resource_type: resource_type.to_owned(), id: id.to_owned() };
     Ok((
         claim,
-        recorded::load_base_version(snapshot, owner, &key, shown, wanted.mode, wanted.if_match)
+        recorded::load_base_version(snapshot, owner, &key, shown, request.mode, request.if_match)
             .await?,
     ))
 }
@@ -321,7 +325,7 @@ fn check_identifiers(facts: &FhirFacts) -> Result<(), FhirError> {
 
 pub(crate) fn write(
     exchange: &Exchange,
-    wanted: &WriteRequest<'_>,
+    request: &WriteRequest<'_>,
     facts: &mut FhirFacts,
     owner: &EntityId,
 ) -> ResourceWrite {
@@ -330,24 +334,24 @@ pub(crate) fn write(
         id: facts.id.clone().unwrap_or_default(),
     };
     let stored = ResourceFacts {
-        digest: wanted.digest,
+        digest: request.digest,
         date: facts.date.and_then(|date| date.anchor()),
         codes: std::mem::take(&mut facts.codes),
         categories: std::mem::take(&mut facts.categories),
         status: facts.status.clone(),
     };
-    let body = wanted.resource.to_json();
-    let mut write = ResourceWrite::new(key, wanted.mode, body, stored);
-    write.if_match = wanted.if_match;
+    let body = request.resource.to_json();
+    let mut write = ResourceWrite::new(key, request.mode, body, stored);
+    write.if_match = request.if_match;
     if owner.kind() != EntityKind::Patient {
         return write;
     }
     write.subject = exchange.subjects.get(owner).cloned().map(Box::new);
-    write.is_deliberate = wanted.if_match.is_some() && facts.demographics.is_some();
+    write.is_deliberate = request.if_match.is_some() && facts.demographics.is_some();
     write.observations = std::mem::take(&mut facts.observations);
     for observation in &mut write.observations {
         let position = &observation.provenance.position;
-        observation.provenance.position = format!("{}{position}", wanted.prefix);
+        observation.provenance.position = format!("{}{position}", request.prefix);
     }
     write.demographics = facts.demographics.take().map(|mut patch| {
         if write.subject.is_some() {
@@ -357,7 +361,7 @@ pub(crate) fn write(
         }
         (patch, exchange.received_at)
     });
-    write.encounter = encounter_fact(exchange, wanted, facts);
+    write.encounter = encounter_fact(exchange, request, facts);
     write.device_links = device_links(exchange, facts);
     write.marks = facts.marks.take().unwrap_or_default();
     write.plan = with_default_zone(exchange, facts.monitoring.take().unwrap_or_default());
@@ -380,7 +384,7 @@ fn with_default_zone(exchange: &Exchange, mut plan: MonitoringPlan) -> Monitorin
 
 fn encounter_fact(
     exchange: &Exchange,
-    wanted: &WriteRequest<'_>,
+    request: &WriteRequest<'_>,
     facts: &FhirFacts,
 ) -> Option<EncounterFact> {
     let stay = facts.encounter.as_ref()?;
@@ -392,13 +396,13 @@ fn encounter_fact(
     };
     let location = facts.encounter.as_ref().and_then(|stay| {
         let place = stay.locations.last().filter(|_| stay.class == EncounterClass::Inpatient)?;
-        let written = wanted.resource.value().get("location").and_then(Value::as_array)?.last();
+        let written = request.resource.value().get("location").and_then(Value::as_array)?.last();
         if let Some(meant) =
             written.and_then(|one| derived::parse_location_reference(one.get("location")?))
         {
             return Some(meant);
         }
-        let provider = wanted.resource.value().get("serviceProvider")?;
+        let provider = request.resource.value().get("serviceProvider")?;
         let facility = Reference::from_value(provider)?.into_local_reference().id()?.to_owned();
         let ward = match place.display.as_str() {
             "" => place.location.id()?.to_owned(),
@@ -416,7 +420,7 @@ fn encounter_fact(
         provenance: Provenance {
             source: exchange.source.clone(),
             message: exchange.message,
-            position: format!("{}Encounter", wanted.prefix),
+            position: format!("{}Encounter", request.prefix),
         },
     })
 }

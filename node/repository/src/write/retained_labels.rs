@@ -39,7 +39,7 @@ pub(crate) async fn with_former_labels(
         labels.sort_unstable();
         labels.dedup();
     }
-    labels.retain(|label| !guard::sees_label((&exchange.gateway, &exchange.caller), label));
+    labels.retain(|label| !guard::sees_label(&exchange.gateway, &exchange.caller, label));
     if labels.is_empty() {
         return Ok(None);
     }

@@ -39,7 +39,7 @@ struct OwnerWrites {
     preconditions: Vec<Precondition>,
     /// Whether the client requested any of these writes. Otherwise they are all derived from writes
     /// at other owners.
-    is_asked: bool,
+    is_requested: bool,
 }
 
 /// The key of a written resource with its bundle entry index, which is `None` for derived writes.
@@ -85,15 +85,15 @@ pub(crate) async fn store(
 ) -> Result<Vec<StoredWrite>, SubmitError> {
     let mut parts: BTreeMap<EntityId, OwnerWrites> = BTreeMap::new();
     let mut follow_ups = Vec::new();
-    let mut made = UsedClaims::default();
-    for mut plan in with_companions(planned)? {
-        for claim in plan.0.number_claims.drain(..).filter(|claim| made.insert(claim)) {
-            plan.0.rows.push(claim.row);
-            plan.0.preconditions.push(claim.precondition);
+    let mut used_claims = UsedClaims::default();
+    for (mut plan, is_requested) in with_companions(planned)? {
+        for claim in plan.number_claims.drain(..).filter(|claim| used_claims.insert(claim)) {
+            plan.rows.push(claim.row);
+            plan.preconditions.push(claim.precondition);
         }
-        let index = plan.0.index;
-        follow_ups.extend(plan.0.follow_ups.drain(..).map(|follow_up| (index, follow_up)));
-        add(&mut parts, plan, exchange.gateway.runtime.record_form());
+        let index = plan.index;
+        follow_ups.extend(plan.follow_ups.drain(..).map(|follow_up| (index, follow_up)));
+        add(&mut parts, plan, is_requested, exchange.gateway.runtime.record_form());
     }
     let order: Vec<(EntityId, Vec<PlacedKey>)> = parts
         .iter()
@@ -165,7 +165,8 @@ fn with_companions(planned: Vec<PlannedWrite>) -> Result<Vec<(PlannedWrite, bool
 
 fn add(
     parts: &mut BTreeMap<EntityId, OwnerWrites>,
-    (plan, is_asked): (PlannedWrite, bool),
+    plan: PlannedWrite,
+    is_requested: bool,
     form: RecordFormat,
 ) {
     let PlannedWrite { index, owner, mut write, rows, preconditions, moved_from, .. } = plan;
@@ -182,8 +183,8 @@ fn add(
         parts.entry(entity).or_default().writes.push((None, removal));
     }
     let part = parts.entry(owner).or_default();
-    part.writes.push((is_asked.then_some(index), write));
-    part.is_asked |= is_asked;
+    part.writes.push((is_requested.then_some(index), write));
+    part.is_requested |= is_requested;
     part.rows.extend(rows);
     part.preconditions.extend(preconditions);
 }
@@ -272,7 +273,7 @@ async fn prepare(
     operation: &str,
     (owner, part): (EntityId, OwnerWrites),
 ) -> Result<PendingMember, SubmitError> {
-    let OwnerWrites { writes, rows, preconditions, is_asked } = part;
+    let OwnerWrites { writes, rows, preconditions, is_requested } = part;
     let writes = writes.into_iter().map(|(_, write)| write).collect();
     let mut attachments = exchange.attachments();
     attachments.rows = rows;
@@ -281,7 +282,7 @@ async fn prepare(
     // A caller who may book appointments does not necessarily have write access to slots, so the
     // node updates them on the caller's behalf.
     let for_them = Caller { authority: Authority::Internal, ..exchange.caller.clone() };
-    let is_calendar = !is_asked && owner.kind() == EntityKind::Facility;
+    let is_calendar = !is_requested && owner.kind() == EntityKind::Facility;
     let caller = if is_calendar { &for_them } else { &exchange.caller };
     Ok(match owner.kind() {
         EntityKind::Patient => {

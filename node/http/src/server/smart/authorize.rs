@@ -72,8 +72,8 @@ impl PendingRequest {
 }
 
 /// `GET` and `POST /auth/authorize`.
-pub(super) async fn authorize(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    match Box::pin(location(&app, &asked, body)).await {
+pub(super) async fn authorize(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    match Box::pin(location(&app, &head, body)).await {
         Ok(location) => Redirect::to(&location).into_response(),
         Err(error) => error.into_response(),
     }
@@ -81,12 +81,12 @@ pub(super) async fn authorize(State(app): AppState, asked: RequestHead, body: Bo
 
 /// Returns the URL to redirect the browser to. Errors are sent to the app only after its redirect
 /// URI is confirmed to be registered (section 4.1.2.1).
-async fn location(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<String, OAuthError> {
+async fn location(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<String, OAuthError> {
     let security = security(app)?;
-    let form = if asked.method == Method::POST {
-        read_form(app, asked, body).await?
+    let form = if head.method == Method::POST {
+        read_form(app, head, body).await?
     } else {
-        TokenForm::parse(asked.uri.query().unwrap_or_default())?
+        TokenForm::parse(head.uri.query().unwrap_or_default())?
     };
     let client = security.app(form.required("client_id")?);
     let client = client.ok_or_else(|| invalid("no app is registered with this client_id"))?;
@@ -94,7 +94,7 @@ async fn location(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Str
     if !client.redirect_uris.iter().any(|registered| registered == redirect_uri) {
         return Err(invalid("redirect_uri is not registered for this app"));
     }
-    match validate(app, asked, &client, &form).await {
+    match validate(app, head, &client, &form).await {
         Ok(request) => {
             let expires_at = now(&app.gateway) + REQUEST_SECONDS_MAX;
             let text = sealed::seal(app, &request, expires_at).await?;
@@ -136,7 +136,7 @@ fn login_age_max(form: &TokenForm) -> Result<Option<u64>, OAuthError> {
 
 async fn validate(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     client: &RegisteredApp,
     form: &TokenForm,
 ) -> Result<PendingRequest, OAuthError> {
@@ -151,7 +151,7 @@ async fn validate(
     if form.get("code_challenge_method") != Some("S256") || challenge.len() != CHALLENGE_BYTES {
         return Err(invalid("PKCE with code_challenge_method S256 is required"));
     }
-    let audience = base_url(app, asked);
+    let audience = base_url(app, head);
     let stated = form.get("aud").or_else(|| form.get("resource"));
     if stated.map(|url| url.trim_end_matches('/')) != Some(audience.as_str()) {
         return Err(invalid(&format!("aud must be {audience}")));

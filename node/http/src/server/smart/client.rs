@@ -21,20 +21,20 @@ use crate::server::token::{ASSERTION_TYPE, OAuthError, TokenForm, own_url};
 /// Authenticates the app that sent a request. Failures are audited.
 pub(super) async fn authenticate(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     form: &TokenForm,
 ) -> Result<RegisteredApp, OAuthError> {
     let security = security(app)?;
-    match identify(app, asked, &security, form) {
+    match identify(app, head, &security, form) {
         Ok(client) => Ok(client),
-        Err(refusal) => Err(reject(app, asked, refusal).await),
+        Err(refusal) => Err(reject(app, head, refusal).await),
     }
 }
 
 /// Audits a failed authentication and returns its error.
-pub(super) async fn reject(app: &App, asked: &RequestHead, refusal: Refusal) -> OAuthError {
+pub(super) async fn reject(app: &App, head: &RequestHead, refusal: Refusal) -> OAuthError {
     let failure = Err::<(), _>(ApiError::from(refusal));
-    match record_session(app, asked, "unproven client", "token", failure).await {
+    match record_session(app, head, "unproven client", "token", failure).await {
         Err(error) if error.code != refusal.code() => error.into(),
         Ok(()) | Err(_) => OAuthError::client(refusal),
     }
@@ -42,18 +42,18 @@ pub(super) async fn reject(app: &App, asked: &RequestHead, refusal: Refusal) -> 
 
 fn identify(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     security: &Security,
     form: &TokenForm,
 ) -> Result<RegisteredApp, Refusal> {
     let named = form.get("client_id");
-    let credentials = (form.get("client_assertion"), basic(asked), form.get("client_secret"));
+    let credentials = (form.get("client_assertion"), basic(head), form.get("client_secret"));
     let client = match credentials {
         (Some(assertion), None, None) => {
             if form.get("client_assertion_type") != Some(ASSERTION_TYPE) {
                 return Err(Refusal::Token);
             }
-            let url = own_url(app, asked, security);
+            let url = own_url(app, head, security);
             Some(security.app_of_assertion(assertion, url.as_deref())?)
         }
         (None, Some((id, secret)), None) => {
@@ -82,8 +82,8 @@ fn with_secret(security: &Security, id: &str, secret: &str) -> Option<Registered
 }
 
 /// Extracts the user name and password of HTTP Basic authentication.
-fn basic(asked: &RequestHead) -> Option<(String, String)> {
-    let (scheme, encoded) = asked.header("authorization")?.split_once(' ')?;
+fn basic(head: &RequestHead) -> Option<(String, String)> {
+    let (scheme, encoded) = head.header("authorization")?.split_once(' ')?;
     let bytes = STANDARD.decode(encoded.trim()).ok();
     let text = String::from_utf8(bytes.filter(|_| scheme.eq_ignore_ascii_case("basic"))?).ok()?;
     text.split_once(':').map(|(id, secret)| (id.to_owned(), secret.to_owned()))

@@ -53,9 +53,9 @@ fn denied(reason: &str) -> ApiError {
 }
 
 impl<'a> User<'a> {
-    fn of(app: &App, asked: &'a RequestHead) -> Result<Self, ApiError> {
+    fn of(app: &App, head: &'a RequestHead) -> Result<Self, ApiError> {
         let security = security(app)?;
-        let identity = asked.identity.as_deref().filter(|who| who.grant.scopes.is_none());
+        let identity = head.identity.as_deref().filter(|who| who.grant.scopes.is_none());
         let user = identity.and_then(|identity| {
             let offline_seconds = offline_seconds(&security, identity.principal.as_str())?;
             Some(Self { security: Arc::clone(&security), identity, offline_seconds })
@@ -136,8 +136,8 @@ fn is_launchable(client: &RegisteredApp) -> bool {
 }
 
 /// `GET /auth/apps`: the apps that can be launched from a chart.
-pub(super) async fn get_apps(State(app): AppState, asked: RequestHead) -> Response {
-    respond(User::of(&app, &asked).map(|user| {
+pub(super) async fn get_apps(State(app): AppState, head: RequestHead) -> Response {
+    respond(User::of(&app, &head).map(|user| {
         let apps = user.security.apps().into_iter();
         let apps = apps.filter(|client| user.may_use(client) && is_launchable(client));
         let apps: Vec<Value> = apps.map(|one| json!({ "id": one.id, "name": one.name })).collect();
@@ -147,12 +147,12 @@ pub(super) async fn get_apps(State(app): AppState, asked: RequestHead) -> Respon
 
 /// `POST /auth/apps/launch` with `app` and `patient`: the URL at which an EHR launch starts. Access
 /// to the patient is checked when the user approves.
-pub(super) async fn post_launch(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    respond(Box::pin(launch(&app, &asked, body)).await)
+pub(super) async fn post_launch(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    respond(Box::pin(launch(&app, &head, body)).await)
 }
 
-async fn launch(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, ApiError> {
-    let (user, posted) = (User::of(app, asked)?, read_write_body(app, asked, body).await?);
+async fn launch(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, ApiError> {
+    let (user, posted) = (User::of(app, head)?, read_write_body(app, head, body).await?);
     let (client, patient) = (user.app(posted.text("app")?)?, posted.text("patient")?);
     if !is_launchable(&client) || patient.is_empty() || patient.len() > PATIENT_BYTES_MAX {
         return Err(ApiError::bad_request("a launch needs a patient and an app with a launch URL"));
@@ -160,19 +160,19 @@ async fn launch(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value
     let (principal, patient) = (user.name().to_owned(), patient.to_owned());
     let launch = Launch { principal, client_id: client.id.clone(), patient };
     let launch = sealed::seal(app, &launch, now(&app.gateway) + LAUNCH_SECONDS_MAX).await?;
-    let issuer = base_url(app, asked);
+    let issuer = base_url(app, head);
     let pairs = [("iss", issuer.as_str()), ("launch", launch.as_str())];
     Ok(json!({ "location": with_query(&client.launch_url, &pairs) }))
 }
 
 /// `POST /auth/apps/request` with `request` and optionally `patient`: the data for the consent
 /// screen.
-pub(super) async fn post_request(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    respond(Box::pin(describe(&app, &asked, body)).await)
+pub(super) async fn post_request(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    respond(Box::pin(describe(&app, &head, body)).await)
 }
 
-async fn describe(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, ApiError> {
-    let (user, posted) = (User::of(app, asked)?, read_write_body(app, asked, body).await?);
+async fn describe(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, ApiError> {
+    let (user, posted) = (User::of(app, head)?, read_write_body(app, head, body).await?);
     let (request, client) = user.request(app, posted.text("request")?).await?;
     let given = user.given_patient(&request);
     let may_choose = request.needs_patient() && given.is_none();
@@ -190,16 +190,12 @@ async fn describe(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Val
 
 /// `POST /auth/apps/decision` with `request`, `approve`, `scopes` and optionally `patient`: the URL
 /// at which the app receives its code or the denial.
-pub(super) async fn post_decision(
-    State(app): AppState,
-    asked: RequestHead,
-    body: Body,
-) -> Response {
-    respond(Box::pin(decide(&app, &asked, body)).await)
+pub(super) async fn post_decision(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    respond(Box::pin(decide(&app, &head, body)).await)
 }
 
-async fn decide(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, ApiError> {
-    let (user, posted) = (User::of(app, asked)?, read_write_body(app, asked, body).await?);
+async fn decide(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, ApiError> {
+    let (user, posted) = (User::of(app, head)?, read_write_body(app, head, body).await?);
     let (request, client) = user.request(app, posted.text("request")?).await?;
     let location = |name: &str, value: &str| {
         let pairs = [(name, value), ("state", request.state.as_str())];
@@ -214,14 +210,14 @@ async fn decide(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value
     scopes.retain(|scope| is_chosen(scope) && (!needs_openid(scope) || is_chosen("openid")));
     if posted.body.get("approve") != Some(&Value::Bool(true)) || scopes.is_empty() {
         let operation = format!("deny-app {}", client.id);
-        record_session(app, asked, user.name(), &operation, Ok(())).await?;
+        record_session(app, head, user.name(), &operation, Ok(())).await?;
         return Ok(location("error", "access_denied"));
     }
     let patient = match user.given_patient(&request) {
         None if request.needs_patient() => Some(posted.text("patient")?.to_owned()),
         given => given,
     };
-    let patient = record_approval(app, asked, &user, &client, patient).await?;
+    let patient = record_approval(app, head, &user, &client, patient).await?;
     let ticket = ticket(app, &user, &client, &request, patient.as_deref(), scopes);
     let (delegation, now) = (&ticket.delegation, now(&app.gateway));
     let stored = Authorization {
@@ -248,14 +244,14 @@ async fn decide(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value
 /// purpose, and returns its key.
 async fn record_approval(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     user: &User<'_>,
     client: &RegisteredApp,
     patient: Option<String>,
 ) -> Result<Option<String>, ApiError> {
     let (gateway, operation) = (&app.gateway, format!("authorize-app {}", client.id));
     let Some(name) = patient else {
-        return record_session(app, asked, user.name(), &operation, Ok(None)).await;
+        return record_session(app, head, user.name(), &operation, Ok(None)).await;
     };
     if name.is_empty() || name.len() > PATIENT_BYTES_MAX {
         return Err(ApiError::bad_request("the app needs a patient"));
@@ -270,7 +266,7 @@ async fn record_approval(
         purpose: user.purpose(client, Some(patient.key())),
         authority: Authority::Granted(Arc::new(grant)),
         view: None,
-        ..asked.caller.clone()
+        ..head.caller.clone()
     };
     let mut disclosure =
         Disclosure::new(gateway, &caller, (gateway.facility(SESSIONS), &operation));
@@ -279,7 +275,7 @@ async fn record_approval(
     let Some(permit) = permit else {
         // A denied patient and an unknown patient get the same response.
         let error = denied("there is no such patient, or you may not share this record");
-        return Err(audit_failed_read(gateway, &caller, (patient, &operation), error).await);
+        return Err(audit_failed_read(gateway, &caller, patient, &operation, error).await);
     };
     disclosure.add(&permit);
     Ok(Some(disclosure.release(patient.key().to_owned()).await?.into_inner()))
@@ -324,36 +320,32 @@ fn ticket(
 }
 
 /// `GET /auth/apps/authorizations`: the apps that have access on the user's behalf.
-pub(super) async fn get_authorizations(State(app): AppState, asked: RequestHead) -> Response {
-    respond(Box::pin(list(&app, &asked)).await)
+pub(super) async fn get_authorizations(State(app): AppState, head: RequestHead) -> Response {
+    respond(Box::pin(list(&app, &head)).await)
 }
 
-async fn list(app: &App, asked: &RequestHead) -> Result<Value, ApiError> {
-    let user = User::of(app, asked)?;
+async fn list(app: &App, head: &RequestHead) -> Result<Value, ApiError> {
+    let user = User::of(app, head)?;
     let all = authorizations::of(&app.gateway, user.name()).await?;
-    let shown = all.into_iter().map(|one| {
+    let listed = all.into_iter().map(|one| {
         let name = user.security.app(&one.client_id).map_or(one.client_id, |client| client.name);
         let is_offline = one.session.is_none();
         json!({ "id": one.id, "app": name, "granted_at": one.granted_at, "offline": is_offline })
     });
-    Ok(json!({ "authorizations": shown.collect::<Vec<_>>() }))
+    Ok(json!({ "authorizations": listed.collect::<Vec<_>>() }))
 }
 
 /// `POST /auth/apps/withdraw` with the `id` of one of the user's authorizations.
-pub(super) async fn post_withdraw(
-    State(app): AppState,
-    asked: RequestHead,
-    body: Body,
-) -> Response {
-    respond(Box::pin(withdraw(&app, &asked, body)).await)
+pub(super) async fn post_withdraw(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    respond(Box::pin(withdraw(&app, &head, body)).await)
 }
 
-async fn withdraw(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, ApiError> {
-    let (user, posted) = (User::of(app, asked)?, read_write_body(app, asked, body).await?);
+async fn withdraw(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, ApiError> {
+    let (user, posted) = (User::of(app, head)?, read_write_body(app, head, body).await?);
     let id = posted.text("id")?;
     let all = authorizations::of(&app.gateway, user.name()).await?;
     if let Some(one) = all.iter().find(|one| one.id == id) {
-        end_authorization(app, asked, user.name(), id, &one.client_id).await?;
+        end_authorization(app, head, user.name(), id, &one.client_id).await?;
     }
     Ok(json!({}))
 }

@@ -36,13 +36,13 @@ fn grant_ended() -> OAuthError {
 /// Handles an app's token request. Success and failure are audited under the user's name.
 pub(crate) async fn exchange(
     app: &Arc<App>,
-    asked: &RequestHead,
+    head: &RequestHead,
     form: &TokenForm,
 ) -> Result<Value, OAuthError> {
     let security = security(app)?;
     let is_refresh = form.get("grant_type") == Some("refresh_token");
     // SMART does not require a public app to identify itself when it refreshes.
-    let is_anonymous = asked.header("authorization").is_none()
+    let is_anonymous = head.header("authorization").is_none()
         && ["client_id", "client_assertion"].iter().all(|name| form.get(name).is_none());
     let ticket = if is_refresh {
         sealed::open::<Ticket>(app, form.required("refresh_token")?).await?
@@ -54,13 +54,13 @@ pub(crate) async fn exchange(
         Some(owner) if is_anonymous && owner.is_public() => owner,
         None if is_anonymous && is_refresh => {
             let failure = Err::<(), _>(grant_ended().reason);
-            let recorded = record_session(app, asked, "unproven client", "token", failure).await;
+            let recorded = record_session(app, head, "unproven client", "token", failure).await;
             return Err(match recorded {
                 Err(error) if error.status != 400 => error.into(),
                 Ok(()) | Err(_) => grant_ended(),
             });
         }
-        Some(_) | None => authenticate(app, asked, form).await?,
+        Some(_) | None => authenticate(app, head, form).await?,
     };
     let presented = if is_refresh {
         ticket.map(|ticket| (ticket, None)).ok_or_else(grant_ended)
@@ -79,7 +79,7 @@ pub(crate) async fn exchange(
     let step = if is_refresh { "refresh-app" } else { "token-app" };
     let operation = format!("{step} {}", client.id);
     let outcome = result.as_ref().map(drop).map_err(|error| error.reason.clone());
-    let recorded = record_session(app, asked, &name, &operation, outcome).await;
+    let recorded = record_session(app, head, &name, &operation, outcome).await;
     let body = result?;
     recorded?;
     Ok(body)

@@ -37,25 +37,25 @@ pub(super) fn revoke_access_tokens(security: &Security, id: &str) -> Result<(), 
 /// Ends an authorization with all its tokens.
 pub(super) async fn end_authorization(
     app: &App,
-    asked: &RequestHead,
+    head: &RequestHead,
     principal: &str,
     id: &str,
     client_id: &str,
 ) -> Result<(), ApiError> {
     authorizations::remove(&app.gateway, principal, |one| one.id == id).await?;
     let revoked = revoke_access_tokens(&*security(app)?, id);
-    record_session(app, asked, principal, &format!("revoke-app {client_id}"), revoked).await
+    record_session(app, head, principal, &format!("revoke-app {client_id}"), revoked).await
 }
 
 /// `POST /auth/token/revoke`. Revoking either an access token or a refresh token ends the entire
 /// authorization.
-pub(super) async fn post_revoke(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    Box::pin(revoke(&app, &asked, body)).await.map(Json).into_response()
+pub(super) async fn post_revoke(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    Box::pin(revoke(&app, &head, body)).await.map(Json).into_response()
 }
 
-async fn revoke(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, OAuthError> {
-    let (security, form) = (security(app)?, read_form(app, asked, body).await?);
-    let client = authenticate(app, asked, &form).await?;
+async fn revoke(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, OAuthError> {
+    let (security, form) = (security(app)?, read_form(app, head, body).await?);
+    let client = authenticate(app, head, &form).await?;
     let token = form.required("token")?;
     let (principal, id, owner) = match security.authenticate_any_token(token) {
         Ok(Identity { principal, session, app: context, .. }) => {
@@ -72,7 +72,7 @@ async fn revoke(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value
     if owner.as_ref() != Some(&client.id) {
         return Err(OAuthError::new("invalid_grant", "the token was not issued to this app"));
     }
-    end_authorization(app, asked, &principal, &id, &client.id).await?;
+    end_authorization(app, head, &principal, &id, &client.id).await?;
     Ok(json!({}))
 }
 
@@ -80,18 +80,18 @@ async fn revoke(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value
 /// caller can introspect the access tokens of its tenant.
 pub(super) async fn post_introspect(
     State(app): AppState,
-    asked: RequestHead,
+    head: RequestHead,
     body: Body,
 ) -> Response {
-    Box::pin(introspect(&app, &asked, body)).await.map(Json).into_response()
+    Box::pin(introspect(&app, &head, body)).await.map(Json).into_response()
 }
 
-async fn introspect(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, OAuthError> {
-    let (security, form) = (security(app)?, read_form(app, asked, body).await?);
-    let bearer = asked.header("authorization").and_then(token_of);
-    let has_credentials = asked.header("authorization").is_some()
+async fn introspect(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, OAuthError> {
+    let (security, form) = (security(app)?, read_form(app, head, body).await?);
+    let bearer = head.header("authorization").and_then(token_of);
+    let has_credentials = head.header("authorization").is_some()
         || ["client_id", "client_assertion"].iter().any(|name| form.get(name).is_some());
-    let caller = match (bearer, &asked.certificate) {
+    let caller = match (bearer, &head.certificate) {
         (Some(token), _) => Some(security.authenticate_any_token(token)),
         (None, Some(name)) if !has_credentials => Some(security.authenticate_certificate(name)),
         (None, _) => None,
@@ -99,11 +99,11 @@ async fn introspect(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<V
     let (client, tenant) = match caller {
         Some(Ok(Identity { app: Some(context), .. })) => (security.app(&context.client_id), None),
         Some(Ok(identity)) => (None, Some(identity.grant.tenant.clone())),
-        Some(Err(refusal)) => return Err(reject(app, asked, refusal).await),
+        Some(Err(refusal)) => return Err(reject(app, head, refusal).await),
         None => {
-            let client = authenticate(app, asked, &form).await?;
+            let client = authenticate(app, head, &form).await?;
             if client.is_public() {
-                return Err(reject(app, asked, Refusal::Missing).await);
+                return Err(reject(app, head, Refusal::Missing).await);
             }
             (Some(client), None)
         }

@@ -58,8 +58,8 @@ async fn key(app: &App) -> Result<IdTokenKey, ApiError> {
 }
 
 /// `GET /.well-known/openid-configuration`.
-pub(super) async fn get_configuration(State(app): AppState, asked: RequestHead) -> Json<Value> {
-    let mut document = configuration(&base_url(&app, &asked));
+pub(super) async fn get_configuration(State(app): AppState, head: RequestHead) -> Json<Value> {
+    let mut document = configuration(&base_url(&app, &head));
     document["subject_types_supported"] = json!(["public"]);
     document["id_token_signing_alg_values_supported"] = json!(["RS256"]);
     document["claims_supported"] =

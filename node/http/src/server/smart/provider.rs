@@ -53,25 +53,25 @@ fn provider(security: &Security, issuer: &str) -> Result<(Provider, ProviderLogi
 /// `GET /auth/providers`: the identity providers at which users can log in.
 pub(super) async fn get_providers(State(app): AppState) -> Response {
     let all = app.gateway.security.as_ref().map(|security| security.providers());
-    let shown = all.into_iter().flatten().filter_map(|one| {
+    let listed = all.into_iter().flatten().filter_map(|one| {
         one.login.map(|login| json!({ "issuer": one.issuer, "name": login.name }))
     });
-    respond(Ok(json!({ "providers": shown.collect::<Vec<_>>() })))
+    respond(Ok(json!({ "providers": listed.collect::<Vec<_>>() })))
 }
 
 /// `POST /auth/providers/start` with `issuer` and optionally `prompt`: returns the URL of the
 /// provider's login page and the pending login.
-pub(super) async fn post_start(State(app): AppState, asked: RequestHead, body: Body) -> Response {
-    respond(Box::pin(start(&app, &asked, body)).await)
+pub(super) async fn post_start(State(app): AppState, head: RequestHead, body: Body) -> Response {
+    respond(Box::pin(start(&app, &head, body)).await)
 }
 
-async fn start(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value, ApiError> {
-    let posted = read_write_body(app, asked, body).await?;
+async fn start(app: &Arc<App>, head: &RequestHead, body: Body) -> Result<Value, ApiError> {
+    let posted = read_write_body(app, head, body).await?;
     let (provider, login) = provider(&*security(app)?, posted.text("issuer")?)?;
     let gateway = &app.gateway;
     let pending = PendingLogin {
         issuer: provider.issuer,
-        redirect_uri: format!("{}/console/signed-in", site_url(&base_url(app, asked))),
+        redirect_uri: format!("{}/console/signed-in", site_url(&base_url(app, head))),
         state: gateway.fresh_id(),
         nonce: gateway.fresh_id(),
         verifier: format!("{}{}", gateway.fresh_id(), gateway.fresh_id()),
@@ -95,13 +95,13 @@ async fn start(app: &Arc<App>, asked: &RequestHead, body: Body) -> Result<Value,
 
 /// `POST /auth/providers/finish` with `pending` and the provider's `state`, `code` and `iss`:
 /// returns a session.
-pub(super) async fn post_finish(State(app): AppState, asked: RequestHead, body: Body) -> Response {
+pub(super) async fn post_finish(State(app): AppState, head: RequestHead, body: Body) -> Response {
     let work = async {
-        let posted = read_write_body(&app, &asked, body).await?;
+        let posted = read_write_body(&app, &head, body).await?;
         let issued = finish(&app, &posted).await;
         let name = issued.as_ref().map_or("unproven", |one| one.identity.principal.as_str());
         let name = name.to_owned();
-        record_session(&app, &asked, &name, "login", issued).await
+        record_session(&app, &head, &name, "login", issued).await
     };
     respond(Box::pin(work).await.map(|issued| issued_json(&issued)))
 }

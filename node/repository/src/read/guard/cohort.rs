@@ -6,17 +6,19 @@ use actors_core::purpose::WithheldData;
 use actors_patient::Patient;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
+use node_gateway::context::{Caller, Gateway};
 use node_gateway::disclosure::{Disclosure, QueryAccess};
 use schema_types::audit::AuditAction;
 use serde_json::Value;
 
-use super::{CallerContext, Decision};
+use super::Decision;
 use crate::linked::{COHORT_QUERY, GROUP, patients};
 
 const DESK: &str = "query";
 
 pub(super) async fn decide(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     snapshot: &dyn Snapshot,
     cohort: &Value,
     labels: &[String],

@@ -4,13 +4,13 @@
 use actors_core::purpose::WithheldData;
 use actors_patient::{Patient, Withheld};
 use actors_runtime::SubmitError;
+use node_gateway::context::{Caller, Gateway};
 use schema_fhir::Reference;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::EntityId;
 use schema_wire::journal::{StoredBody, StoredResource};
 use serde_json::Value;
 
-use super::CallerContext;
 use crate::linked::is_source;
 use crate::linked::patients::{Names, target};
 
@@ -27,7 +27,8 @@ pub(super) fn may_have_texts(stored: &StoredResource) -> bool {
 /// Returns the references in a resource of `record` whose texts are withheld from the caller
 /// because of a security label.
 pub(super) async fn withheld(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     record: &EntityId,
     resource: &Value,
 ) -> Result<Names, SubmitError> {

@@ -7,17 +7,19 @@ use actors_core::purpose::WithheldData;
 use actors_patient::{Patient, State, Withheld};
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
+use node_gateway::context::{Caller, Gateway};
 use node_gateway::disclosure::{Disclosure, Permit};
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
 use serde_json::Value;
 
-use super::{CallerContext, Decision, operation, sees_label};
+use super::{Decision, operation, sees_label};
 use crate::linked::patients::{self, Names, Patients, reference_name};
 use crate::linked::{self, BINARY, GROUP, PROVENANCE};
 
 pub(super) async fn decide(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     key: &ResourceKey,
@@ -71,7 +73,7 @@ pub(super) async fn decide(
     if let Some(patient) = refusing.filter(|_| !shows_any && of != GROUP) {
         return Ok(Decision::refused_by(patient));
     }
-    let sees_labels = || labels.iter().all(|label| sees_label((gateway, caller), label));
+    let sees_labels = || labels.iter().all(|label| sees_label(gateway, caller, label));
     if !is_in_record && !shows_any && !sees_labels() {
         return Ok(Decision::refused_by(refusing.unwrap_or(owner)));
     }

@@ -6,17 +6,19 @@ use actors_core::access::Facts;
 use actors_patient::Patient;
 use actors_runtime::SubmitError;
 use actors_store::Snapshot;
+use node_gateway::context::{Caller, Gateway};
 use node_gateway::disclosure::Disclosure;
 use schema_fhir::extract::security_labels;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::EntityId;
 use serde_json::Value;
 
-use super::{CallerContext, Decision, operation};
+use super::{Decision, operation};
 use crate::device::wearer;
 
 pub(super) async fn decide(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     snapshot: &dyn Snapshot,
     device: &EntityId,
     key: &ResourceKey,

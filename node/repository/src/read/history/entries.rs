@@ -61,9 +61,9 @@ pub fn bundle(
     bundle
 }
 
-fn entry(base_url: &str, shown: HistoryEntry) -> Value {
+fn entry(base_url: &str, history_entry: HistoryEntry) -> Value {
     let HistoryEntry { key: ResourceKey { resource_type, id }, version, updated_at, resource } =
-        shown;
+        history_entry;
     let (method, status) = match (&resource, version) {
         (None, _) => ("DELETE", "204 No Content"),
         (Some(_), 1) => ("POST", "201 Created"),

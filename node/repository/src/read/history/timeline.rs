@@ -28,21 +28,20 @@ use crate::read::versions::former_owners;
 use crate::read::{audit_empty_result, authorise_at_owner, check_purpose, check_read, guard, read};
 use crate::stored;
 
-type CallerContext<'a> = (&'a Gateway, &'a Caller);
-
 /// Returns a version as the client may see it, or `None` if it is withheld.
 async fn entry(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     owner: &EntityId,
     found: &StoredResource,
 ) -> Result<Option<HistoryEntry>, SubmitError> {
-    let shown = stored::to_client_json(found, owner)?.unwrap_or_default();
-    let shown = guard::disclose((gateway, caller), owner, &found.meta.key, shown).await?;
-    Ok(shown.map(|shown| HistoryEntry {
+    let rendered = stored::to_client_json(found, owner)?.unwrap_or_default();
+    let rendered = guard::disclose(gateway, caller, owner, &found.meta.key, rendered).await?;
+    Ok(rendered.map(|rendered| HistoryEntry {
         key: found.meta.key.clone(),
         version: found.meta.version,
         updated_at: found.meta.updated_at,
-        resource: (!shown.is_null()).then(|| stored::for_purpose(shown, &caller.purpose)),
+        resource: (!rendered.is_null()).then(|| stored::for_purpose(rendered, &caller.purpose)),
     }))
 }
 
@@ -51,7 +50,8 @@ async fn entry(
 /// # Errors
 /// Fails with 404 if the latest content is withheld, as a read does.
 async fn filter_visible_versions(
-    who: CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     found: Vec<(EntityId, StoredResource)>,
 ) -> Result<Vec<(EntityId, StoredResource)>, ApiError> {
     let (mut visible, mut has_content) = (Vec::with_capacity(found.len()), false);
@@ -59,7 +59,7 @@ async fn filter_visible_versions(
         let key = &one.meta.key;
         let is_visible = !guard::applies(&owner, &key.resource_type) || {
             let body = guard::body(&owner, &one)?;
-            guard::visible(who, &owner, key, body).await?.is_some()
+            guard::visible(gateway, caller, &owner, key, body).await?.is_some()
         };
         if !is_visible && !has_content {
             return Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"));
@@ -78,7 +78,8 @@ fn access_check_version(found: &StoredResource) -> u64 {
 
 /// Returns a page of the history of one resource.
 pub(super) async fn of_resource(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     key: ResourceKey,
     question: &HistoryParameters,
     after: Option<HistoryCursor>,
@@ -89,11 +90,11 @@ pub(super) async fn of_resource(
     let Some(owner) = owner.map(|owner| owner.entity) else {
         // A patient created through another interface has exactly one version. Any other resource
         // without an owner does not exist.
-        let shown = read(gateway, caller, key, None).await?;
-        let id = shown.resource["id"].as_str().unwrap_or_default().to_owned();
+        let rendered = read(gateway, caller, key, None).await?;
+        let id = rendered.resource["id"].as_str().unwrap_or_default().to_owned();
         let key = ResourceKey { resource_type: "Patient".to_owned(), id };
-        let (version, updated_at) = (shown.version, shown.updated_at);
-        let one = HistoryEntry { key, version, updated_at, resource: Some(shown.resource) };
+        let (version, updated_at) = (rendered.version, rendered.updated_at);
+        let one = HistoryEntry { key, version, updated_at, resource: Some(rendered.resource) };
         let is_wanted = question.includes_version(updated_at.unix_micros(), None);
         let entries = if is_wanted { vec![one] } else { Vec::new() };
         return Ok(HistoryPage { total: Some(entries.len()), entries, next: None });
@@ -102,9 +103,9 @@ pub(super) async fn of_resource(
         .await?;
     let found = versions_of_all_owners(&*snapshot, &owner, &key).await?;
     drop(snapshot);
-    let readable = readable_owners((gateway, caller), &owner, &key, &found).await?;
-    let in_scope = versions_in_scope((gateway, caller), &owner, &key, &found).await?;
-    let found = filter_visible_versions((gateway, caller), found).await?;
+    let readable = readable_owners(gateway, caller, &owner, &key, &found).await?;
+    let in_scope = versions_in_scope(gateway, caller, &owner, &key, &found).await?;
+    let found = filter_visible_versions(gateway, caller, found).await?;
     let ends = std::iter::once(None)
         .chain(found.iter().map(|(_, one)| Some(one.meta.updated_at.unix_micros())));
     let wanted = found.iter().zip(ends).filter(|((owner, one), end)| {
@@ -125,7 +126,7 @@ pub(super) async fn of_resource(
     });
     let mut entries = Vec::new();
     for (owner, one) in wanted.iter().copied().take(question.count) {
-        entries.extend(entry((gateway, caller), owner, one).await?);
+        entries.extend(entry(gateway, caller, owner, one).await?);
     }
     let next = entries.last().filter(|_| wanted.len() > entries.len()).map(|one| (0, one.version));
     Ok(HistoryPage { entries, total, next })
@@ -136,7 +137,8 @@ pub(super) async fn of_resource(
 /// # Errors
 /// Fails with 403 if the scopes permit no version.
 async fn versions_in_scope(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     current: &EntityId,
     key: &ResourceKey,
     found: &[(EntityId, StoredResource)],
@@ -185,7 +187,8 @@ async fn versions_of_all_owners(
 /// # Errors
 /// Fails if the current owner denies access.
 async fn readable_owners(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     current: &EntityId,
     key: &ResourceKey,
     found: &[(EntityId, StoredResource)],
@@ -273,7 +276,8 @@ type OwnerAccess = BTreeMap<(EntityId, &'static str), Option<Withheld>>;
 
 /// Returns a page of the history of one or more resource types.
 pub(super) async fn of_types(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     names: &[&'static str],
     question: &HistoryParameters,
     after: Option<HistoryCursor>,
@@ -316,7 +320,7 @@ pub(super) async fn of_types(
         for (owner, name, found) in round {
             let withheld = seen.get(&(owner.clone(), name)).and_then(Option::as_ref);
             if withheld.is_some_and(|withheld| !withheld.hides(&found.meta.key)) {
-                page.entries.extend(entry((gateway, caller), &owner, &found).await?);
+                page.entries.extend(entry(gateway, caller, &owner, &found).await?);
             }
         }
         let has_more = rows.next().await?.is_some();
@@ -384,12 +388,12 @@ async fn check_new_owners(
             unseen.entry(whose).or_insert_with(look);
         }
     }
-    let mut asked = Vec::with_capacity(unseen.len());
+    let mut checks = Vec::with_capacity(unseen.len());
     for (whose, look) in unseen {
-        asked.push(check_owner_access((gateway, caller), whose, look));
+        checks.push(check_owner_access(gateway, caller, whose, look));
     }
-    let mut asked = futures::stream::iter(asked).buffer_unordered(CONCURRENT_OWNER_QUERIES_MAX);
-    while let Some(one) = asked.next().await {
+    let mut checks = futures::stream::iter(checks).buffer_unordered(CONCURRENT_OWNER_QUERIES_MAX);
+    while let Some(one) = checks.next().await {
         let (whose, withheld) = one?;
         seen.insert(whose, withheld);
     }
@@ -399,7 +403,8 @@ async fn check_new_owners(
 /// Checks access to one owner. Returns the data withheld from the caller, or `None` if access is
 /// denied.
 async fn check_owner_access(
-    (gateway, caller): CallerContext<'_>,
+    gateway: &Gateway,
+    caller: &Caller,
     (owner, name): (EntityId, &'static str),
     (key, version): (ResourceKey, u64),
 ) -> Result<((EntityId, &'static str), Option<Withheld>), SubmitError> {

@@ -57,7 +57,7 @@ async fn owner_allows_read(
     }
     let (gateway, caller) = (searcher.gateway, searcher.caller);
     let types = vec![resource_type.to_owned()];
-    let asked = match owner.kind() {
+    let result = match owner.kind() {
         EntityKind::Patient => list_patient_resources(searcher, owner, resource_type)
             .await
             .map(|known| known.is_some()),
@@ -76,10 +76,10 @@ async fn owner_allows_read(
             answer.map(|_| true).map_err(ApiError::from)
         }
     };
-    match asked {
+    match result {
         // Silently omit resources that the caller may not read.
         Err(error) if error.code == ErrorCode::AccessDenied => Ok(false),
-        asked => asked,
+        result => result,
     }
 }
 
@@ -105,15 +105,15 @@ pub async fn authorise_matches(
     while let Some(answer) = asks.next().await {
         open.extend(answer?);
     }
-    let mut shown = Vec::with_capacity(found.len());
+    let mut visible = Vec::with_capacity(found.len());
     for one in found {
         if open.contains(&name(&one))
-            && guard::audit_match((searcher.gateway, searcher.caller), &one).await?
+            && guard::audit_match(searcher.gateway, searcher.caller, &one).await?
         {
-            shown.push(one);
+            visible.push(one);
         }
     }
-    Ok(shown)
+    Ok(visible)
 }
 
 /// Returns the records that were merged into a patient's record.
@@ -142,12 +142,12 @@ pub(crate) async fn all_rows(
     let rows = query::resources_of_entity(&*snapshot, owner, resource_type).await?;
     let is_shown =
         |stored: &StoredResource| !stored.meta.deleted && !withheld.hides(&stored.meta.key);
-    let mut shown = Vec::new();
+    let mut visible = Vec::new();
     for stored in rows {
         if is_shown(&stored) {
-            let who = (searcher.gateway, searcher.caller);
-            shown.extend(guard::disclose_stored(who, owner, stored).await?);
+            let (gateway, caller) = (searcher.gateway, searcher.caller);
+            visible.extend(guard::disclose_stored(gateway, caller, owner, stored).await?);
         }
     }
-    Ok(shown)
+    Ok(visible)
 }

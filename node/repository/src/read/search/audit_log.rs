@@ -103,10 +103,10 @@ pub(super) async fn search(
         named.clone_from(own);
     }
     let is_of_page = |name: &str| matches!(name, "_after" | "_count" | "_offset");
-    let asked = query.applied.iter().filter(|(name, _)| !is_of_page(name)).cloned();
-    let asked: Vec<_> = asked.collect();
+    let parameters = query.applied.iter().filter(|(name, _)| !is_of_page(name)).cloned();
+    let parameters: Vec<_> = parameters.collect();
     let what = format!("fhir-search audit log {}", scope.path());
-    let listing = Listing { gateway, caller, what: &what, pairs: &asked };
+    let listing = Listing { gateway, caller, what: &what, pairs: &parameters };
     let after = match &query.after {
         Some(token) => {
             Some(rank_of(&listing.decode_token(token).await?).ok_or_else(invalid_page_token)?)

@@ -190,21 +190,22 @@ impl<'a> SearchLoader<'a> {
         if let Some(stored) = stored {
             let Some(resource) = stored::to_client_json(&stored, owner)? else { return Ok(None) };
             let (mut version, updated_at) = (stored.meta.version, stored.meta.updated_at);
-            let asking = (self.searcher.gateway, self.searcher.caller);
-            let Some(mut resource) = guard::visible(asking, owner, &key, resource).await? else {
+            let (gateway, caller) = (self.searcher.gateway, self.searcher.caller);
+            let Some(mut resource) = guard::visible(gateway, caller, owner, &key, resource).await?
+            else {
                 return Ok(None);
             };
             if resource_type == "Patient" {
                 // Apply newer demographics from other interfaces.
                 let written = FoundResource { resource, version, updated_at };
-                let shown = with_current_demographics(
+                let rendered = with_current_demographics(
                     self.searcher.gateway,
                     &self.snapshot as &dyn Snapshot,
                     owner,
                     written,
                 )
                 .await?;
-                (resource, version) = (shown.resource, shown.version);
+                (resource, version) = (rendered.resource, rendered.version);
             }
             let indexed = self.indexed(&resource, owner);
             let (owner, dated) = (owner.clone(), stored.meta.date);
@@ -218,10 +219,17 @@ impl<'a> SearchLoader<'a> {
             resource_type == "Patient" && id == owner.key() && is_somebody
         });
         let Some(who) = who else { return Ok(None) };
-        let version = (who.record.sequence, last_recorded_at(&self.snapshot, owner).await?);
-        let shown = person(id, &who.record.state, version, &self.authorities.authorities);
-        let indexed = self.indexed(&shown.resource, owner);
-        let (resource, version, updated_at) = (shown.resource, shown.version, shown.updated_at);
+        let recorded_at = last_recorded_at(&self.snapshot, owner).await?;
+        let rendered = person(
+            id,
+            &who.record.state,
+            who.record.sequence,
+            recorded_at,
+            &self.authorities.authorities,
+        );
+        let indexed = self.indexed(&rendered.resource, owner);
+        let (resource, version, updated_at) =
+            (rendered.resource, rendered.version, rendered.updated_at);
         let owner = owner.clone();
         Ok(Some(FoundMatch { resource, indexed, owner, version, updated_at, dated: None }))
     }
@@ -234,9 +242,9 @@ impl<'a> SearchLoader<'a> {
         let Searcher { gateway, caller, .. } = self.searcher;
         let is_facility = owner.kind() == EntityKind::Facility;
         let facilities = Vec::from_iter(is_facility.then(|| owner.key().to_owned()));
-        let judged = (owner, Facts { facilities, ..Facts::default() });
+        let subject = (owner, Facts { facilities, ..Facts::default() });
         let operation = format!("fhir-search {resource_type}");
-        gateway.runtime.may_read_by_facts(caller.access_request(), judged, &operation)
+        gateway.runtime.may_read_by_facts(caller.access_request(), subject, &operation)
     }
 
     /// Returns a patient's record if the caller may find the patient. The check precedes matching,
@@ -250,11 +258,11 @@ impl<'a> SearchLoader<'a> {
             return Ok(who);
         }
         let Searcher { gateway, caller, .. } = self.searcher;
-        let (runtime, asking) = (&gateway.runtime, caller.access_request());
+        let (runtime, requester) = (&gateway.runtime, caller.access_request());
         let record = runtime.cached_state::<Patient>(&self.snapshot, patient).await?;
-        let who = runtime.may_find::<Patient>(asking, patient, &record.state).then(|| {
-            let asked = (patient, &record.state);
-            let labels = runtime.withheld_labels::<Patient>(caller.access_request(), asked);
+        let who = runtime.may_find::<Patient>(requester, patient, &record.state).then(|| {
+            let subject = (patient, &record.state);
+            let labels = runtime.withheld_labels::<Patient>(caller.access_request(), subject);
             let withheld = Withheld::of(&record.state, &labels);
             Arc::new(VisiblePerson { record: Arc::clone(&record), withheld })
         });

@@ -126,15 +126,15 @@ fn of_value(resource_type: &str, code: &str, by: u32, wanted: &QueryValue) -> Op
             let sought = IndexLookup::Begins(begins);
             vec![Lookup { by, sought, within: ALL_SORT_KEYS, reaches: None }]
         }
-        QueryValue::Date(prefix, asked) => {
-            let within = times(*prefix, *asked)?;
+        QueryValue::Date(prefix, requested) => {
+            let within = times(*prefix, *requested)?;
             periods(by, within).collect()
         }
         // Numbers are indexed as written, without unit conversion, so the index cannot find matches
         // in other units.
-        QueryValue::Quantity(_, asked) if has_convertible_unit(asked) => return None,
-        QueryValue::Number(prefix, asked) | QueryValue::Quantity(prefix, asked) => {
-            let within = numbers(*prefix, asked)?;
+        QueryValue::Quantity(_, requested) if has_convertible_unit(requested) => return None,
+        QueryValue::Number(prefix, requested) | QueryValue::Quantity(prefix, requested) => {
+            let within = numbers(*prefix, requested)?;
             vec![Lookup { by, sought: IndexLookup::Number, within, reaches: Some(within) }]
         }
         // The other components are checked against each candidate.
@@ -156,15 +156,15 @@ pub(super) fn periods(by: u32, (from, to): (i64, i64)) -> impl Iterator<Item = L
 }
 
 /// Returns the time range that every match of a date value must overlap.
-fn times(prefix: Prefix, asked: Period) -> Option<(i64, i64)> {
+fn times(prefix: Prefix, requested: Period) -> Option<(i64, i64)> {
     match prefix {
         Prefix::Equal | Prefix::Approximately | Prefix::Overlaps | Prefix::Covers => {
-            Some((asked.begin, asked.end))
+            Some((requested.begin, requested.end))
         }
         Prefix::Greater | Prefix::GreaterOrEqual | Prefix::StartsAfter => {
-            Some((asked.begin, i64::MAX))
+            Some((requested.begin, i64::MAX))
         }
-        Prefix::Less | Prefix::LessOrEqual | Prefix::EndsBefore => Some((i64::MIN, asked.end)),
+        Prefix::Less | Prefix::LessOrEqual | Prefix::EndsBefore => Some((i64::MIN, requested.end)),
         Prefix::NotEqual => None,
     }
 }
@@ -172,8 +172,8 @@ fn times(prefix: Prefix, asked: Period) -> Option<(i64, i64)> {
 /// Returns the time range that every match of any of several date values must overlap.
 pub(super) fn combined_time_range(values: &[QueryValue]) -> Option<(i64, i64)> {
     let each = values.iter().map(|wanted| {
-        let QueryValue::Date(prefix, asked) = wanted else { return None };
-        times(*prefix, *asked)
+        let QueryValue::Date(prefix, requested) = wanted else { return None };
+        times(*prefix, *requested)
     });
     let each = each.collect::<Option<Vec<_>>>()?;
     let (from, to) = (each.iter().map(|one| one.0), each.iter().map(|one| one.1));
@@ -181,15 +181,15 @@ pub(super) fn combined_time_range(values: &[QueryValue]) -> Option<(i64, i64)> {
 }
 
 /// Returns the range of sort keys that covers the matching numbers.
-fn numbers(prefix: Prefix, asked: &QuantityValue) -> Option<(i64, i64)> {
+fn numbers(prefix: Prefix, requested: &QuantityValue) -> Option<(i64, i64)> {
     let behind = |number: Decimal| number_sort_key(number).saturating_add(1);
     match prefix {
-        Prefix::Equal => Some((number_sort_key(asked.low), behind(asked.high))),
+        Prefix::Equal => Some((number_sort_key(requested.low), behind(requested.high))),
         Prefix::Greater | Prefix::GreaterOrEqual | Prefix::StartsAfter => {
-            Some((number_sort_key(asked.low.min(asked.stated)), i64::MAX))
+            Some((number_sort_key(requested.low.min(requested.stated)), i64::MAX))
         }
         Prefix::Less | Prefix::LessOrEqual | Prefix::EndsBefore => {
-            Some((i64::MIN, behind(asked.high.max(asked.stated))))
+            Some((i64::MIN, behind(requested.high.max(requested.stated))))
         }
         Prefix::NotEqual | Prefix::Approximately | Prefix::Overlaps | Prefix::Covers => None,
     }

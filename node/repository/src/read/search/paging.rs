@@ -24,7 +24,7 @@ use crate::limits::{SEARCH_COUNTED_MAX, SEARCH_SORTED_MAX};
 use crate::search_index::main_date;
 
 /// One page of search results.
-pub(super) struct FoundPage {
+pub(super) struct MatchPage {
     pub(super) matches: Vec<Arc<FoundMatch>>,
     /// The encoded cursor for the next page, or `None` on the last page.
     pub(super) next: Option<Vec<u8>>,
@@ -32,7 +32,7 @@ pub(super) struct FoundPage {
     pub(super) total: Option<u64>,
 }
 
-impl FoundPage {
+impl MatchPage {
     /// Sets the cursor for the next page and stores the total in it.
     fn with_next_cursor(mut self, next: Option<Cursor>, from: Option<Cursor>) -> Self {
         self.total = self.total.or(from.and_then(|from| from.total));
@@ -107,7 +107,7 @@ impl SearchLoader<'_> {
         &self,
         query: &Query,
         after: Option<Vec<u8>>,
-    ) -> Result<FoundPage, ApiError> {
+    ) -> Result<MatchPage, ApiError> {
         let types = if query.types.is_empty() { resource_types() } else { &query.types };
         let is_first = after.is_none();
         let wanted = PageRequest {
@@ -148,7 +148,8 @@ impl SearchLoader<'_> {
         &self,
         of: &'static str,
         query: &Query,
-        (way, by_date): (Option<u8>, bool),
+        way: Option<u8>,
+        by_date: bool,
         going: ScanStart,
     ) -> Result<Option<(u8, Vec<Stream>)>, ApiError> {
         match way {
@@ -190,8 +191,8 @@ impl SearchLoader<'_> {
         from: Option<Cursor>,
         direction: Direction,
         by_date: bool,
-    ) -> Result<Option<FoundPage>, ApiError> {
-        let mut page = FoundPage { matches: Vec::new(), next: None, total: None };
+    ) -> Result<Option<MatchPage>, ApiError> {
+        let mut page = MatchPage { matches: Vec::new(), next: None, total: None };
         let (mut total, mut last, mut next) = (0_usize, from, None);
         let mut counted_max = wanted.counted_max;
         let first = from.map_or(0, |cursor| usize::from(cursor.of));
@@ -200,14 +201,15 @@ impl SearchLoader<'_> {
             let mut cursor = from.filter(|cursor| cursor.of == number);
             loop {
                 let going = (direction, cursor.and_then(|cursor| cursor.after));
-                let way = (cursor.map(|cursor| cursor.way), by_date);
-                let Some((way, streams)) = self.streams(of, query, way, going).await? else {
+                let way = cursor.map(|cursor| cursor.way);
+                let Some((way, streams)) = self.streams(of, query, way, by_date, going).await?
+                else {
                     return Ok(None);
                 };
                 let mut merged = Merged::new(streams, direction);
                 // The matches at the current position, for deduplication: a resource can appear
                 // more than once at one position.
-                let mut told = BTreeSet::new();
+                let mut returned = BTreeSet::new();
                 let is_counted = counted_max == SEARCH_COUNTED_MAX;
                 if is_counted && !merged.has_at_most(&self.snapshot, SEARCH_COUNTED_MAX).await? {
                     counted_max = 0;
@@ -225,10 +227,10 @@ impl SearchLoader<'_> {
                         return Ok(Some(page.with_next_cursor(next, from)));
                     }
                     let is_full = page.matches.len() >= wanted.count;
-                    told.retain(|(place, _)| *place == candidate.place);
+                    returned.retain(|(place, _)| *place == candidate.place);
                     if let Some(found) = self.verify_candidate(&candidate).await?
                         && self.meets(query, &found).await?
-                        && told.insert((candidate.place, found.key()))
+                        && returned.insert((candidate.place, found.key()))
                     {
                         total += 1;
                         if total > wanted.skip && !is_full {
@@ -306,7 +308,7 @@ impl SearchLoader<'_> {
         query: &Query,
         wanted: &PageRequest,
         after: Option<Vec<u8>>,
-    ) -> Result<FoundPage, ApiError> {
+    ) -> Result<MatchPage, ApiError> {
         let mut all = self.all(types, query, SEARCH_SORTED_MAX).await?;
         all.sort_by(|one, other| {
             schema_fhir_r4::search::compare(&query.sort, &one.indexed, &other.indexed)
@@ -326,7 +328,7 @@ impl SearchLoader<'_> {
         let last = matches.last().filter(|_| is_more);
         let next =
             last.map(|one| sort_cursor::SortCursor::of(&query.sort, &one.indexed).to_bytes());
-        Ok(FoundPage { matches, next, total })
+        Ok(MatchPage { matches, next, total })
     }
 }
 

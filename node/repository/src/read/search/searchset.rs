@@ -45,10 +45,10 @@ pub(super) fn bundle(
     let next = links.next.as_deref();
     link.extend(next.map(|_| bundle_link("next", searcher.base_url, &links, query, next)));
     let mut bundle = json!({ "resourceType": "Bundle", "type": "searchset" });
-    let shown = matches.iter().map(|one| entry(searcher, query, one, "match"));
+    let match_entries = matches.iter().map(|one| entry(searcher, query, one, "match"));
     let along = included.iter().map(|one| entry(searcher, query, one, "include"));
-    let told = (!query.ignored.is_empty()).then(|| outcome(&query.ignored));
-    let entries: Vec<Value> = shown.chain(along).chain(told).collect();
+    let warning = (!query.ignored.is_empty()).then(|| outcome(&query.ignored));
+    let entries: Vec<Value> = match_entries.chain(along).chain(warning).collect();
     if let Some(map) = bundle.as_object_mut() {
         if let Some(total) = total {
             map.insert("total".to_owned(), Value::from(total));
@@ -113,9 +113,9 @@ fn bundle_link(
     next: Option<&str>,
 ) -> Value {
     let is_place = |name: &str| name == "_offset" || name == "_after";
-    let asked = query.applied.iter().filter(|(name, _)| next.is_none() || !is_place(name));
+    let parameters = query.applied.iter().filter(|(name, _)| next.is_none() || !is_place(name));
     let mut pairs: Vec<String> =
-        asked.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
+        parameters.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
     pairs.extend(next.map(|token| format!("_after={token}")));
     let mut url = format!("{base}{}", links.path);
     if !pairs.is_empty() {

@@ -10,8 +10,8 @@ use schema_types::quantity::{Analyte, convert};
 const UCUM: &str = "http://unitsofmeasure.org";
 
 /// Returns whether a search quantity can also match values in other units.
-pub(super) fn has_convertible_unit(asked: &QuantityValue) -> bool {
-    !asked.code.is_empty() && matches!(asked.system.as_str(), "" | UCUM)
+pub(super) fn has_convertible_unit(requested: &QuantityValue) -> bool {
+    !requested.code.is_empty() && matches!(requested.system.as_str(), "" | UCUM)
 }
 
 /// Returns a copy of a resource's search values for one parameter, converted to the units of the
@@ -44,7 +44,7 @@ pub(super) fn convert_to_search_units(
 /// Returns the search quantities that have a convertible unit.
 fn convertible_quantities(wanted: &QueryValue) -> Vec<&QuantityValue> {
     match wanted {
-        QueryValue::Quantity(_, asked) if has_convertible_unit(asked) => vec![asked],
+        QueryValue::Quantity(_, requested) if has_convertible_unit(requested) => vec![requested],
         QueryValue::Composite(parts) => parts.iter().flat_map(convertible_quantities).collect(),
         QueryValue::Quantity(..)
         | QueryValue::Number(..)
@@ -125,14 +125,14 @@ mod tests {
 
     use super::*;
 
-    fn finds(asked: &str, observation: &Value) -> bool {
-        let pairs = asked.split('&').filter_map(|pair| pair.split_once('='));
+    fn finds(requested: &str, observation: &Value) -> bool {
+        let pairs = requested.split('&').filter_map(|pair| pair.split_once('='));
         let pairs: Vec<_> =
             pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let query = Query::parse(Some("Observation"), &pairs, Handling::Strict).unwrap();
         let found = index(observation);
         query.conditions.iter().all(|condition| {
-            let Condition::Own(criterion) = condition else { panic!("{asked}") };
+            let Condition::Own(criterion) = condition else { panic!("{requested}") };
             criterion.holds(convert_to_search_units(criterion, &found).as_ref().unwrap_or(&found))
         })
     }
@@ -156,8 +156,8 @@ mod tests {
             ("code-value-quantity=http://loinc.org|2339-0$gt11||mmol/L", true),
             ("code-value-quantity=http://loinc.org|2345-7$gt11||mmol/L", false),
         ];
-        for (asked, expected) in cases {
-            assert_eq!(finds(asked, &glucose), expected, "{asked}");
+        for (requested, expected) in cases {
+            assert_eq!(finds(requested, &glucose), expected, "{requested}");
         }
     }
 }
