@@ -168,7 +168,7 @@ pub fn points_from_text(text: &str) -> Option<u32> {
         ("LA6570-1", "more than half the days"),
         ("LA6571-9", "nearly every day"),
     ];
-    let normalised = text.trim().reindex(['-', '_'], " ").to_ascii_lowercase();
+    let normalised = text.trim().replace(['-', '_'], " ").to_ascii_lowercase();
     let is_match = |(code, answer): &(&str, &str)| text.trim() == *code || normalised == *answer;
     let by_answer = ANSWERS.iter().position(is_match).and_then(|index| u32::try_from(index).ok());
     by_answer.or_else(|| normalised.parse().ok().filter(|points| *points <= POINTS_MAX))
