@@ -45,7 +45,7 @@ pub(crate) async fn handle_action(
     let to = safe_redirect_target(form.field("to"));
     let notice = match done {
         Ok(words) => ActionNotice { is_done: true, words },
-        Err(ApiFailure { message, .. }) if message.contains(" has it since ") => {
+        Err(ApiFailure { message, .. }) if message.contains(" acknowledged it at ") => {
             let zone = shell.settings.zone;
             ActionNotice { is_done: false, words: words::local_minute(&message, zone) }
         }

@@ -256,8 +256,8 @@ mod tests {
 
     #[test]
     fn a_trailing_utc_time_is_converted_to_local_time() {
-        let message = "ada has it since 2026-12-22 13:31 UTC";
-        assert_eq!(local_minute(message, Tz::Europe__Berlin), "ada has it since 14:31");
+        let message = "ada acknowledged it at 2026-12-22 13:31 UTC";
+        assert_eq!(local_minute(message, Tz::Europe__Berlin), "ada acknowledged it at 14:31");
         assert_eq!(local_minute("no such alert", Tz::UTC), "no such alert");
     }
 

@@ -70,8 +70,8 @@ fn count_response(draft: &mut PendingDecision<'_>, alert: &Alert) {
 /// first. The console matches on the wording of this message.
 fn already_acknowledged(alert: &Alert) -> CommandError {
     let since = alert.acknowledged_at.unwrap_or(alert.changed_at);
-    let by = alert.acknowledged_by.as_ref().map_or("somebody", |by| by.as_str());
-    let reason = format!("{by} has it since {}", minute_text(since));
+    let by = alert.acknowledged_by.as_ref().map_or("another user", |by| by.as_str());
+    let reason = format!("{by} acknowledged it at {}", minute_text(since));
     CommandError::with_detail(ErrorCode::PatientAlert, reason)
 }
 

@@ -124,7 +124,7 @@ fn second_acknowledgement_reports_who_acknowledged_first() {
     let mut world = raised();
     world.run(&patient("p1"), take());
     let refused = world.refused(&patient("p1"), take());
-    assert!(refused.reason.starts_with("nurse-1 has it since 20"), "{}", refused.reason);
+    assert!(refused.reason.starts_with("nurse-1 acknowledged it at 20"), "{}", refused.reason);
     assert!(refused.reason.ends_with(" UTC"), "{}", refused.reason);
     world.run(&patient("p1"), mute(minute(30), "known"));
     world.run(&patient("p1"), take());

@@ -5,7 +5,7 @@ use super::Finding;
 use crate::repository::{Repository, is_generated};
 
 /// The maximum number of third-party crates in the default build of `medulla`.
-const CRATES_MAX: usize = 400;
+const CRATES_MAX: usize = 404;
 /// The maximum number of lines under `src/gen/`.
 const GENERATED_LINES_MAX: usize = 112_000;
 

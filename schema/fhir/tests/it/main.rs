@@ -1,7 +1,6 @@
 //! Integration tests of the crate: local fixtures, the public corpus if it is available, and a
 //! short fuzz run.
 
-#![expect(clippy::print_stdout, reason = "the corpus test prints a table of results")]
 #![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
 
 mod bundle;

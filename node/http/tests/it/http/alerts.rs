@@ -64,7 +64,7 @@ async fn second_responder_sees_who_acknowledged_and_can_escalate() {
     let node = ill().await;
     answer(&node, "acknowledge", json!({})).await.expect(200);
     let second = answer(&node, "acknowledge", json!({})).await.refused(409, "MED-PAT-004");
-    let words = "nurse:ada has it since 2026-11-23 00:00 UTC";
+    let words = "nurse:ada acknowledged it at 2026-11-23 00:00 UTC";
     assert_eq!(second.at("/error/message"), words);
     let called = answer(&node, "call", json!({})).await.expect(200);
     assert_eq!(called.at("/alert/status"), "acknowledged");
