@@ -32,6 +32,15 @@ pub struct ReportPreview {
     pub affected_encounters: Vec<EncounterId>,
 }
 
+impl ReportPreview {
+    /// Returns the record as it is, with no report applied.
+    #[must_use]
+    pub fn unchanged(state: State) -> Self {
+        let State { demographics, encounters, marks, .. } = state;
+        Self { demographics, encounters, marks, affected_encounters: Vec::new() }
+    }
+}
+
 /// Previews a report. Returns `None` if it would be rejected, or if the command is neither
 /// [`Command::ApplyAdt`] nor [`Command::RecordObservations`].
 #[must_use]
@@ -55,8 +64,7 @@ pub fn preview_report(
             evolve(&mut state, &event);
         }
     }
-    let State { demographics, encounters, marks, .. } = state;
-    Some(ReportPreview { demographics, encounters, marks, affected_encounters })
+    Some(ReportPreview { affected_encounters, ..ReportPreview::unchanged(state) })
 }
 
 fn recorded_events(

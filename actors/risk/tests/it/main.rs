@@ -2,7 +2,6 @@
 //! properties that hold for any input.
 
 #![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
-#![expect(clippy::print_stdout, reason = "tests print how many vectors agreed")]
 
 mod alerts;
 mod bedside;

@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use actors_core::Authority;
 use actors_patient::Patient;
 use actors_patient::command::Command;
+use actors_patient::decide::ReportPreview;
 use actors_runtime::{Attachments, SubmitError, encounter_backfill, load, query};
 use node_gateway::context::{Caller, Gateway, Origin};
 use node_gateway::identity;
@@ -73,6 +74,7 @@ async fn complete(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitErr
         if missing.is_empty() {
             return Ok(());
         }
+        let state = ReportPreview::unchanged(state);
         let is_created = create_encounters(gateway, patient, &state, &missing).await?;
         if is_last || !is_created {
             return Ok(());
@@ -85,7 +87,7 @@ async fn complete(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitErr
 async fn create_encounters(
     gateway: &Gateway,
     patient: &EntityId,
-    state: &PatientState,
+    state: &ReportPreview,
     missing: &[EncounterId],
 ) -> Result<bool, SubmitError> {
     let caller = &Caller::new(PrincipalId::new(PRINCIPAL), "HOPERAT", Authority::Internal);
@@ -93,7 +95,7 @@ async fn create_encounters(
     let knowledge = identity::knowledge(gateway).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let (received_at, message) = (gateway.runtime.now(), MessageDigest::default());
-    let writer = ResourceBuilder {
+    let builder = ResourceBuilder {
         gateway,
         caller,
         source: &source,
@@ -114,11 +116,11 @@ async fn create_encounters(
     };
     let mut drafts = Drafts::new(patient, &[], false);
     for id in missing {
-        writer.stay(&mut drafts, patient, id, state, VisitDetails::default()).await?;
+        builder.stay(&mut drafts, patient, id, state, VisitDetails::default()).await?;
     }
     let mut attachments = Attachments::default();
     let mut writes = Vec::new();
-    for converted in writer.writes(patient, drafts).await? {
+    for converted in builder.writes(patient, drafts).await? {
         writes.push(converted.write);
         attachments.rows.extend(converted.rows);
         attachments.preconditions.extend(converted.preconditions);

@@ -10,6 +10,7 @@ use std::sync::PoisonError;
 
 use actors_patient::Patient;
 use actors_patient::command::Command;
+use actors_patient::decide::ReportPreview;
 use actors_runtime::{SubmitError, load};
 use node_gateway::ids::derived_id;
 use node_repository::write::derived;
@@ -201,8 +202,8 @@ impl ResourceBuilder<'_> {
         // Apply shared statuses last, so that an item's own segments take precedence.
         for LocatedResource { resource, others, .. } in &all {
             for other in others {
-                let status = (status_of(resource.stated.expose()), Map::new());
-                self.overlay_item(&mut drafts, resource, other, status, stated_at);
+                let status = status_of(resource.stated.expose());
+                self.overlay_item(&mut drafts, resource, other, status, Map::new(), stated_at);
             }
         }
         Ok(drafts)
@@ -275,6 +276,7 @@ impl ResourceBuilder<'_> {
         let Command::RecordObservations(report) = &step.command else { return Ok(None) };
         let patient = &step.patient;
         let state = load::load::<Patient>(self.snapshot, patient).await?.state;
+        let state = ReportPreview::unchanged(state);
         let known = referenced_encounter(&state, Some(named), report.visit.as_ref());
         let stay = known.unwrap_or_else(|| named.clone());
         let id = encounter_id(patient.key(), stay.as_str());
