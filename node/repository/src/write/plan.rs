@@ -180,8 +180,7 @@ pub(crate) async fn plan_write(
         }
         (None, None) => None,
     };
-    let request =
-        WriteRequest { resource: labelled.as_ref().unwrap_or(request.resource), ..request };
+    let request = WriteRequest { resource: labelled.as_ref().unwrap_or(resource), ..request };
     if labelled.is_some() {
         facts.marks = extract(request.resource, &exchange.extract_context()).marks;
     }
@@ -195,9 +194,8 @@ pub(crate) async fn plan_write(
     rows.extend(linked::index_rows(&owner, resource.value(), &exchange.base_url));
     let versions = (before, Some((&owner, resource.value())));
     let mut follow_ups = writes::check(exchange, snapshot, request.mode, versions).boxed().await?;
-    follow_ups.extend(
-        device_wearers::check_write(exchange, snapshot, request.mode, versions).boxed().await?,
-    );
+    let wearer_checks = device_wearers::check_write(exchange, snapshot, request.mode, versions);
+    follow_ups.extend(wearer_checks.boxed().await?);
     follow_ups.extend(follow_up::of(exchange, snapshot, &facts, &owner, &request).await?);
     if let Some(stay) = &mut facts.encounter {
         stay.id = derived::resolve_encounter_key(snapshot, &owner, &id).await?;
