@@ -9,7 +9,7 @@ use actors_runtime::{SubmitError, blob, entity_ref};
 use actors_store::keys;
 use node_gateway::context::{Caller, Gateway, Origin};
 use node_gateway::error::ApiError;
-use node_repository::read::{audit_failed_read as audit_refusal, audit_read_access};
+use node_repository::read::{audit_failed_read, audit_read_access};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{CommandId, EntityId, MessageDigest, SourceId};
@@ -56,8 +56,8 @@ pub(crate) async fn correct(
         Ok(done) => done,
         Err(error) if error.status >= 500 => return Err(error),
         Err(error) => {
-            let subject = (request.patient.clone(), &*corrector.operation());
-            return Err(audit_refusal(gateway, caller, subject, error).await);
+            let (patient, operation) = (request.patient.clone(), &*corrector.operation());
+            return Err(audit_failed_read(gateway, caller, patient, operation, error).await);
         }
     };
     if !request.is_dry_run {
