@@ -98,14 +98,8 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
             };
             let stranger = Caller::unproven(UNAUTHENTICATED_PRINCIPAL, "")
                 .from(client_of(request.extensions()));
-            return Err(audit_failed_read(
-                site,
-                &stranger,
-                site.facility(SESSIONS),
-                "identify",
-                error,
-            )
-            .await);
+            let sessions = site.facility(SESSIONS);
+            return Err(audit_failed_read(site, &stranger, sessions, "identify", error).await);
         }
     };
     if let Some(context) = identity.app.as_ref().filter(|_| !is_fhir(&path) && !is_dicom_web(&path))
