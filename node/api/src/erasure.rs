@@ -118,7 +118,7 @@ impl Copies {
     ) -> Result<Self, ApiError> {
         let (mut tasks, mut report) = (vec![Task::Answers], Report::default());
         // The search is expensive, so skip it for a caller who will be denied.
-        if gateway.is_allowed(caller, AuditAction::Delete, (patient, ERASE)) {
+        if gateway.is_allowed(caller, AuditAction::Delete, patient, ERASE) {
             tasks.extend(Box::pin(search(gateway, patient, &mut report)).await?);
         } else {
             report.add(NOT_SEARCHED, Vec::new());

@@ -149,9 +149,10 @@ fn start_security_tasks(
     config: &NodeConfig,
 ) {
     if let Some(sealed) = node.store.sealed() {
-        let (means, stopping) = (environment.means(), node.stopping.subscribe());
+        let (disk, rng) = (Arc::clone(&environment.disk), Arc::clone(&environment.rng));
+        let stopping = node.stopping.subscribe();
         let data = config.data.clone();
-        let looking = async move { maintain_keys(sealed, means, &data, stopping).await };
+        let looking = async move { maintain_keys(sealed, disk, rng, &data, stopping).await };
         node.servers.push(tokio::spawn(looking));
     }
     if let Some(guard) = guard {

@@ -117,7 +117,7 @@ pub async fn back_up_with(
     to: &Path,
     images: &ImageLocation,
 ) -> Result<BackupSummary, NodeError> {
-    let disk = &*directory.means.0;
+    let disk = &*directory.disk;
     if !is_empty(disk, to)? {
         return Err(backup_error(format!("{} is not empty", to.display())));
     }
@@ -175,8 +175,9 @@ fn summary(
 
 /// Returns the backup as an offline directory that is opened with the backup's own keys.
 fn backup_as_directory(directory: &OfflineDirectory, to: &Path) -> OfflineDirectory {
-    let (means, root_key) = (directory.means.clone(), directory.root_key.clone());
-    OfflineDirectory { means, data: to.to_path_buf(), root_key, keyring: Some(to.join(KEYS)) }
+    let (disk, rng) = (Arc::clone(&directory.disk), Arc::clone(&directory.rng));
+    let root_key = directory.root_key.clone();
+    OfflineDirectory { disk, rng, data: to.to_path_buf(), root_key, keyring: Some(to.join(KEYS)) }
 }
 
 /// Replaces the keys of a backup with the current keys of its data directory.
@@ -185,10 +186,11 @@ fn backup_as_directory(directory: &OfflineDirectory, to: &Path) -> OfflineDirect
 /// Returns a [`NodeError`], in particular if all keys have been rotated since the backup, so that
 /// the current keys cannot decrypt it.
 pub async fn replace_keys(directory: &OfflineDirectory, to: &Path) -> Result<(), NodeError> {
-    let (means, root_key) = (directory.means.clone(), directory.root_key.clone());
+    let (disk, rng) = (Arc::clone(&directory.disk), Arc::clone(&directory.rng));
+    let root_key = directory.root_key.clone();
     let keyring = Some(directory.data.clone());
-    let with_present = OfflineDirectory { means, data: to.to_path_buf(), root_key, keyring };
-    let has_store = DirectoryKind::of(&*directory.means.0, to)?.has_store();
+    let with_present = OfflineDirectory { disk, rng, data: to.to_path_buf(), root_key, keyring };
+    let has_store = DirectoryKind::of(&*directory.disk, to)?.has_store();
     if has_store && !offline::check(&with_present).await?.is_ok() {
         return Err(NodeError::KeysChanged);
     }
@@ -200,7 +202,7 @@ pub async fn replace_keys(directory: &OfflineDirectory, to: &Path) -> Result<(),
 /// # Errors
 /// Returns a [`NodeError`] if the root key is wrong or a file cannot be read or written.
 pub async fn copy_keys(directory: &OfflineDirectory, to: &Path) -> Result<(), NodeError> {
-    let disk = &*directory.means.0;
+    let disk = &*directory.disk;
     let keys = to.join(KEYS);
     let keyring = read_file(disk, &directory.data.join(KEYRING_FILE))?;
     if let Some(keyring) = &keyring {
@@ -255,7 +257,7 @@ pub async fn restore_with(
     until_unix_micros: Option<i64>,
     images: &ImageLocation,
 ) -> Result<(BackupSummary, Option<ReplaySummary>), NodeError> {
-    let (disk, data) = (&*directory.means.0, &directory.data);
+    let (disk, data) = (&*directory.disk, &directory.data);
     if !is_empty(disk, data)? {
         return Err(backup_error(format!("{} is not empty", data.display())));
     }
@@ -324,7 +326,7 @@ fn replay_backup_log(
     directory: &OfflineDirectory,
     until_unix_micros: Option<i64>,
 ) -> Result<Option<ReplaySummary>, OpenError> {
-    let (disk, rng) = directory.means.clone();
+    let (disk, rng) = (Arc::clone(&directory.disk), Arc::clone(&directory.rng));
     let outside =
         Environment { disk, clock: Arc::new(FrozenClock), rng, execution: Execution::Inline };
     let options = Options::new(directory.data.join(STORE_FOLDER));

@@ -37,8 +37,14 @@ pub(crate) fn attach(
         secret: Arc::new(move || {
             let keeper = keeper.clone();
             Box::pin(async move {
-                let of = (&keeper.tenant, SESSION_SECRET_PURPOSE);
-                secrets::shared(&keeper.runtime, &*keeper.rng, of).await.ok()
+                secrets::shared(
+                    &keeper.runtime,
+                    &*keeper.rng,
+                    &keeper.tenant,
+                    SESSION_SECRET_PURPOSE,
+                )
+                .await
+                .ok()
             })
         }),
     };

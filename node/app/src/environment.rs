@@ -5,8 +5,6 @@ use std::sync::Arc;
 use node_store_embedded::Execution;
 use schema_env::{Clock, Disk, Network, Offload, Rng};
 
-use crate::sealing::DiskAndRng;
-
 /// A node's interfaces to the outside world.
 #[derive(Clone)]
 pub struct Environment {
@@ -28,11 +26,6 @@ impl Environment {
     /// in request tasks.
     pub(crate) fn offload(&self) -> Offload {
         self.execution.spawner().map_or(Offload::InPlace, |_| Offload::Pool)
-    }
-
-    /// Returns the disk and the random source, for writing files and generating keys.
-    pub(crate) fn means(&self) -> DiskAndRng {
-        (Arc::clone(&self.disk), Arc::clone(&self.rng))
     }
 
     /// Returns the clock and the network, for making TLS connections.

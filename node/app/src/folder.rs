@@ -2,17 +2,17 @@
 //! node whose data is elsewhere, or is empty. Used by offline checks and backups.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use actors_audit::HeadSigner;
 use consensus_raft::{Options, StartError};
 use node_store_sealed::KEYRING_FILE;
-use schema_env::{Disk, DiskError};
+use schema_env::{Disk, DiskError, Rng};
 
 use crate::audit_anchor;
 use crate::cluster::{Identity, RAFT_FOLDER};
 use crate::error::NodeError;
 use crate::layout::{DirectoryKind, LOCK_FOLDER, STORE_FOLDER};
-use crate::sealing::DiskAndRng;
 use crate::signing_key;
 
 fn has_entries(disk: &dyn Disk, folder: &Path) -> Result<bool, DiskError> {
@@ -58,16 +58,17 @@ impl DirectoryKind {
 /// # Errors
 /// Returns [`NodeError::Disk`] if the directory cannot be read.
 pub(crate) fn problems(
-    means: &DiskAndRng,
+    disk: &Arc<dyn Disk>,
+    rng: &dyn Rng,
     data: &Path,
     folder: &DirectoryKind,
 ) -> Result<Vec<String>, NodeError> {
-    let disk = &*means.0;
     let mut problems = Vec::new();
-    let (secret, public) = (signing_key::secret(disk, data), signing_key::public_key(disk, data));
+    let (secret, public) =
+        (signing_key::secret(&**disk, data), signing_key::public_key(&**disk, data));
     match (secret, public) {
         (Ok(Some(secret)), Ok(Some(public))) if HeadSigner::new(&secret).public() == public => {
-            audit_anchor::read(disk, data, &[public])?;
+            audit_anchor::read(&**disk, data, &[public])?;
         }
         (Ok(None), Ok(None)) if *folder == DirectoryKind::Fresh => {}
         (Err(NodeError::Disk(error)), _) | (_, Err(NodeError::Disk(error))) => {
@@ -76,13 +77,17 @@ pub(crate) fn problems(
         _ => problems
             .push("the audit key is missing, corrupt or does not match its public key".into()),
     }
-    problems.extend(raft_problem(means, data)?);
+    problems.extend(raft_problem(disk, rng, data)?);
     Ok(problems)
 }
 
 /// Returns the problem, if any, that prevents a member's Raft log from being opened. A log in use
 /// is not checked.
-fn raft_problem((disk, rng): &DiskAndRng, data: &Path) -> Result<Option<String>, NodeError> {
+fn raft_problem(
+    disk: &Arc<dyn Disk>,
+    rng: &dyn Rng,
+    data: &Path,
+) -> Result<Option<String>, NodeError> {
     let folder = data.join(RAFT_FOLDER);
     let identity = Identity::read(&**disk, data)?;
     let Some(identity) = identity.filter(|identity| identity.node().0 > 0) else { return Ok(None) };
@@ -96,7 +101,7 @@ fn raft_problem((disk, rng): &DiskAndRng, data: &Path) -> Result<Option<String>,
         directory: folder,
         config: consensus_raft::Config::default(),
     };
-    Ok(match consensus_raft::inspect(disk, &**rng, &options) {
+    Ok(match consensus_raft::inspect(disk, rng, &options) {
         Ok(_) | Err(StartError::Locked { .. }) => None,
         Err(error) => Some(format!("the Raft log: {error}")),
     })

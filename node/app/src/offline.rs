@@ -11,13 +11,13 @@ use actors_runtime::registered_audit_keys;
 use actors_runtime::trail::{self, RawRow};
 use actors_store::Snapshot;
 use node_store_embedded::inspect;
-use schema_env::{Disk, read_file};
+use schema_env::{Disk, Rng, read_file};
 
 use crate::audit_anchor;
 use crate::error::NodeError;
 use crate::folder;
 use crate::layout::{DirectoryKind, STORE_FOLDER};
-use crate::sealing::{self, DiskAndRng, GivenRoot};
+use crate::sealing::{self, GivenRoot};
 use crate::signing_key;
 
 /// The result of an offline check.
@@ -62,8 +62,10 @@ impl OfflineReport {
 
 /// A data directory that is accessed without a running node.
 pub struct OfflineDirectory {
-    /// The disk that contains the directory, and a random source that is not used.
-    pub means: DiskAndRng,
+    /// The disk that contains the directory.
+    pub disk: Arc<dyn Disk>,
+    /// A random source that is not used.
+    pub rng: Arc<dyn Rng>,
     /// The path of the directory.
     pub data: PathBuf,
     /// The root key, used if the store is encrypted.
@@ -75,11 +77,11 @@ pub struct OfflineDirectory {
 impl OfflineDirectory {
     /// Returns a reader for the store's rows and the problems found in its files.
     pub(crate) async fn open(&self) -> Result<(Arc<dyn Snapshot>, Vec<String>), NodeError> {
-        let inspection = inspect(&*self.means.0, &self.data.join(STORE_FOLDER))?;
+        let inspection = inspect(&*self.disk, &self.data.join(STORE_FOLDER))?;
         let problems = inspection.problems.iter().map(ToString::to_string).collect();
-        let Self { means, data, root_key, keyring } = self;
+        let Self { disk, data, root_key, keyring, .. } = self;
         let keyring = keyring.as_ref().unwrap_or(data);
-        let reader = sealing::inspect(inspection.reader, means, keyring, root_key).await?;
+        let reader = sealing::inspect(inspection.reader, disk, keyring, root_key).await?;
         Ok((reader, problems))
     }
 }
@@ -91,10 +93,10 @@ impl OfflineDirectory {
 /// Returns a [`NodeError`] if the directory cannot be read, for example because the manifest is
 /// missing or the keys cannot decrypt the store.
 pub async fn check(directory: &OfflineDirectory) -> Result<OfflineReport, NodeError> {
-    let (disk, data) = (&*directory.means.0, &*directory.data);
+    let (disk, data) = (&*directory.disk, &*directory.data);
     let folder = DirectoryKind::of(disk, data)?;
     if !folder.has_store() {
-        let problems = folder::problems(&directory.means, data, &folder)?;
+        let problems = folder::problems(&directory.disk, &*directory.rng, data, &folder)?;
         return Ok(OfflineReport { folder, problems, ..OfflineReport::default() });
     }
     let (reader, problems) = directory.open().await?;
@@ -123,7 +125,7 @@ async fn audit_keys(
     directory: &OfflineDirectory,
     reader: &dyn Snapshot,
 ) -> Result<Vec<[u8; 32]>, NodeError> {
-    let (disk, data) = (&*directory.means.0, &*directory.data);
+    let (disk, data) = (&*directory.disk, &*directory.data);
     let own = signing_key::public_key(disk, data)?;
     if own.is_none() && read_file(disk, &audit_anchor::path(data))?.is_some() {
         // Anchors without a key mean that the key was lost: the node would now sign with a
@@ -155,7 +157,7 @@ pub async fn export_log(
     directory: &OfflineDirectory,
     mut line: impl FnMut(&str) + Send,
 ) -> Result<(), NodeError> {
-    let (disk, data) = (&*directory.means.0, &*directory.data);
+    let (disk, data) = (&*directory.disk, &*directory.data);
     let folder = DirectoryKind::of(disk, data)?;
     if !folder.has_store() {
         return Err(NodeError::NoStore { folder });

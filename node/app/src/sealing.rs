@@ -31,15 +31,11 @@ impl std::fmt::Debug for GivenRoot {
     }
 }
 
-/// A disk and a random source.
-pub type DiskAndRng = (Arc<dyn Disk>, Arc<dyn Rng>);
-
 impl GivenRoot {
     /// Creates a root key that is stored in the file at `path`.
     #[must_use]
-    pub fn file(means: &DiskAndRng, path: &Path) -> Self {
-        let (disk, rng) = means;
-        Self(Arc::new(FileRoot::new(Arc::clone(disk), Arc::clone(rng), path)))
+    pub fn file(disk: Arc<dyn Disk>, rng: Arc<dyn Rng>, path: &Path) -> Self {
+        Self(Arc::new(FileRoot::new(disk, rng, path)))
     }
 }
 
@@ -59,7 +55,8 @@ pub struct OpenedStore {
 /// Returns a [`SealError`] if the store is encrypted and the keys cannot decrypt it.
 pub async fn open(
     store: Arc<dyn Store>,
-    (disk, rng): &DiskAndRng,
+    disk: &Arc<dyn Disk>,
+    rng: &Arc<dyn Rng>,
     data: &Path,
     root: Option<&GivenRoot>,
 ) -> Result<OpenedStore, SealError> {
@@ -115,18 +112,19 @@ async fn open_with(
 /// Wraps the raw reader of an offline store in a reader that decrypts its rows if necessary.
 pub(crate) async fn inspect(
     files: Arc<dyn Snapshot>,
-    means: &DiskAndRng,
+    disk: &Arc<dyn Disk>,
     data: &Path,
     root: &GivenRoot,
 ) -> Result<Arc<dyn Snapshot>, SealError> {
-    OfflineInspection::reader(files, Arc::clone(&means.0), data.to_path_buf(), &*root.0).await
+    OfflineInspection::reader(files, Arc::clone(disk), data.to_path_buf(), &*root.0).await
 }
 
 /// Invalidates old copies of the keyring after erasures and rotates all keys on request, until
 /// `stopping` is set.
 pub async fn maintain_keys(
     store: SealedStore,
-    (disk, rng): DiskAndRng,
+    disk: Arc<dyn Disk>,
+    rng: Arc<dyn Rng>,
     data: &Path,
     mut stopping: watch::Receiver<bool>,
 ) {

@@ -118,8 +118,12 @@ impl Guard {
     ) -> Result<Self, NodeError> {
         let files = config.source.read().map_err(security_error)?;
         let (clock, rng) = (&environment.clock, &environment.rng);
-        let outside = (Arc::clone(clock), Arc::clone(rng));
-        let security = Security::new(files.directory.clone(), config.site.clone(), outside);
+        let security = Security::new(
+            files.directory.clone(),
+            config.site.clone(),
+            Arc::clone(clock),
+            Arc::clone(rng),
+        );
         let guard = Self {
             security: Arc::new(security.map_err(security_error)?),
             policies: Arc::new(Policies::new(&files.policies).map_err(security_error)?),

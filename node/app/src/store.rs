@@ -65,8 +65,9 @@ impl OpenStore {
         match &config.store {
             StoreConfig::Embedded => {
                 let store = embedded(environment, config)?;
-                let (files, means) = (Arc::clone(&store) as Arc<dyn Store>, environment.means());
-                let rows = sealing::open(files, &means, &config.data, config.root_key.as_ref());
+                let files = Arc::clone(&store) as Arc<dyn Store>;
+                let Environment { disk, rng, .. } = environment;
+                let rows = sealing::open(files, disk, rng, &config.data, config.root_key.as_ref());
                 Ok(Self::Embedded { rows: rows.await?, store })
             }
             StoreConfig::Remote { address } => remote(environment, config, address, client).await,
@@ -229,7 +230,8 @@ fn connector(
         let network = Arc::clone(&environment.network);
         return Ok(Arc::new(PlainConnector::new(network, address)));
     };
-    let secured = SecuredConfig::new(security, environment.clock_and_network());
+    let (clock, network) = environment.clock_and_network();
+    let secured = SecuredConfig::new(security, clock, network);
     let connector = StoreConnector::new(PeerId::from(node), address, secured);
     let failed = |error: PeerStartError| ClusterError::Peers { reason: error.to_string() };
     Ok(Arc::new(connector.map_err(failed)?))

@@ -152,7 +152,8 @@ impl Security {
     pub fn new(
         directory: Directory,
         site: Site,
-        (clock, rng): (Arc<dyn Clock>, Arc<dyn Rng>),
+        clock: Arc<dyn Clock>,
+        rng: Arc<dyn Rng>,
     ) -> Result<Self, String> {
         directory.check()?;
         let directory = RwLock::new(DirectoryLayers::new(directory));
@@ -371,11 +372,10 @@ impl Security {
         now: u64,
         seconds_max: u64,
     ) -> Result<IssuedToken, Refusal> {
-        self.sign(self.new_session(name, grant, (now, seconds_max)), now)
+        self.sign(self.new_session(name, grant, now, seconds_max), now)
     }
 
-    fn new_session(&self, name: &str, grant: Grant, times: (u64, u64)) -> SessionClaims {
-        let (now, seconds_max) = times;
+    fn new_session(&self, name: &str, grant: Grant, now: u64, seconds_max: u64) -> SessionClaims {
         let sid = format!("{:016x}{:016x}", self.rng.next_u64(), self.rng.next_u64());
         let end = now + seconds_max;
         let exp = end.min(now + IDLE_SECONDS_MAX);

@@ -67,7 +67,7 @@ impl Hospital {
             ..Directory::default()
         };
         let clock = Arc::new(ManualClock::new(i64::try_from(START).unwrap() * 1_000_000));
-        let security = Security::new(directory, site(), (clock.clone(), rng)).unwrap();
+        let security = Security::new(directory, site(), clock.clone(), rng).unwrap();
         Self { security, clock, ada, key }
     }
 

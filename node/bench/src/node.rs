@@ -101,8 +101,8 @@ impl OwnNode {
         config.store = plan.store.clone();
         config.lake = plan.lake.clone();
         if plan.encrypted {
-            let means = (Arc::clone(&environment.disk), Arc::clone(&environment.rng));
-            config.root_key = Some(GivenRoot::file(&means, &folder.data().join(ROOT_KEY_FILE)));
+            let (disk, rng) = (Arc::clone(&environment.disk), Arc::clone(&environment.rng));
+            config.root_key = Some(GivenRoot::file(disk, rng, &folder.data().join(ROOT_KEY_FILE)));
         }
         let guard = match plan.guarded {
             true => Some(Guard::new(&environment.rng, &config.tenant)?),

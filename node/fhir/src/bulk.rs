@@ -104,11 +104,11 @@ async fn start(app: &Arc<App>, head: &RequestHead, body: Body, scope: ExportScop
     let types = if request.types.is_empty() { &all[..] } else { &request.types[..] };
     for of in types {
         let operation = format!("fhir-search {of}");
-        check_purpose(gateway, caller, (gateway.directory(of), &operation)).await?;
+        check_purpose(gateway, caller, gateway.directory(of), &operation).await?;
     }
     let jobs = Jobs::new(&gateway.runtime, &gateway.tenant);
     check_export_limits(&jobs).await?;
-    audit_read_access(gateway, caller, (gateway.directory("Patient"), work::OPERATION)).await?;
+    audit_read_access(gateway, caller, gateway.directory("Patient"), work::OPERATION).await?;
     let id = gateway.fresh_id();
     let job = ExportJob {
         request,
@@ -244,9 +244,9 @@ async fn file_of(app: &Arc<App>, head: &RequestHead, id: &str, name: &str) -> Ht
     let exporter = Exporter::new(gateway, &head.caller, job).await?;
     let of = Some(file.resource_type.as_str()).filter(|of| *of != DELETED).unwrap_or("Bundle");
     let operation = format!("{} {of}", work::OPERATION);
-    let place = (gateway.directory(of), operation.as_str());
-    check_purpose(gateway, &exporter.caller, place.clone()).await?;
-    audit_read_access(gateway, &exporter.caller, place).await?;
+    let place = gateway.directory(of);
+    check_purpose(gateway, &exporter.caller, place.clone(), operation.as_str()).await?;
+    audit_read_access(gateway, &exporter.caller, place, operation.as_str()).await?;
     let accepted = head.header(header::ACCEPT_ENCODING).unwrap_or_default();
     let is_packed = accepted.split(',').any(|one| {
         let (name, quality) = one.split_once(';').unwrap_or((one, ""));

@@ -313,9 +313,9 @@ async fn of_patients(app: &Arc<App>, head: &RequestHead, id: Option<&str>) -> Ht
         None => None,
     };
     if page.shown.is_empty() && searcher.has_no_audited_owner() {
-        let desk = (gateway.directory("Patient"), "fhir-search Patient");
-        check_purpose(gateway, caller, desk.clone()).await?;
-        audit_empty_result(gateway, caller, desk).await?;
+        let desk = gateway.directory("Patient");
+        check_purpose(gateway, caller, desk.clone(), "fhir-search Patient").await?;
+        audit_empty_result(gateway, caller, desk, "fhir-search Patient").await?;
     }
     let along = page.supporting().await?;
     let self_url = format!("{base_url}{}", path.strip_prefix("/fhir").unwrap_or(path));

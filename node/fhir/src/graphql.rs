@@ -118,8 +118,8 @@ async fn answer(
     let selection = select::QueryExecutor::new(&question, &searcher);
     let answer = selection.answer(focus.as_ref()).await?;
     if focus.is_none() && !selection.has_looked() {
-        let desk = (app.gateway.directory("Bundle"), "fhir-graphql");
-        audit_empty_result(&app.gateway, &head.caller, desk).await?;
+        let desk = app.gateway.directory("Bundle");
+        audit_empty_result(&app.gateway, &head.caller, desk, "fhir-graphql").await?;
     }
     Ok(answer)
 }

@@ -78,7 +78,7 @@ async fn import(app: &Arc<App>, head: &RequestHead, body: Body) -> HttpResult {
     only_format(head)?;
     let (gateway, caller) = (&app.gateway, &head.caller);
     let directory = gateway.directory("Bundle");
-    let may = gateway.is_allowed(caller, AuditAction::Create, (&directory, OPERATION));
+    let may = gateway.is_allowed(caller, AuditAction::Create, &directory, OPERATION);
     check_purpose_and(may, gateway, caller, directory, OPERATION).await?;
     let importer = Importer {
         app: Arc::clone(app),

@@ -57,8 +57,8 @@ async fn find(app: &Arc<App>, head: &RequestHead, body: Body) -> HttpResult {
     let received = receive_small(app, &head.headers, body).await?;
     let wanted = parse_match_request(parse_operation_body(head, &received.bytes)?)?;
     let (gateway, caller) = (&app.gateway, &head.caller);
-    let place = (gateway.directory("Patient"), OPERATION);
-    check_purpose(gateway, caller, place.clone()).await?;
+    let place = gateway.directory("Patient");
+    check_purpose(gateway, caller, place.clone(), OPERATION).await?;
     let context = ExtractContext {
         tenant: gateway.tenant.clone(),
         source: SourceId::new("fhir"),
@@ -81,7 +81,7 @@ async fn find(app: &Arc<App>, head: &RequestHead, body: Body) -> HttpResult {
     let base_url = base_url(app, head);
     let searcher = Searcher::new(gateway, caller, &base_url);
     // Audit the request even if there is no match (AUD-1).
-    audit_empty_result(gateway, caller, place).await?;
+    audit_empty_result(gateway, caller, place, OPERATION).await?;
     let mut entries = Vec::new();
     for (patient, comparison) in found.into_iter().take(wanted.count) {
         match read_visible_patient(&searcher, patient.key()).await {

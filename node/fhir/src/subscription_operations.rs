@@ -29,7 +29,6 @@ use node_rest::request::RequestHead;
 use schema_fhir::time::render_instant;
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
-use schema_types::ids::EntityId;
 use serde_json::{Value, json};
 
 use crate::respond::{base_url, check_accept, json_response};
@@ -226,9 +225,9 @@ async fn own_subscriptions(
     head: &RequestHead,
 ) -> Result<Vec<(String, Registration)>, ApiError> {
     let gateway = &app.gateway;
-    let place: (EntityId, &str) = (gateway.directory(SUBSCRIPTION), "fhir-search Subscription");
-    read::check_purpose(gateway, &head.caller, place.clone()).await?;
-    read::audit_read_access(gateway, &head.caller, place).await?;
+    let place = gateway.directory(SUBSCRIPTION);
+    read::check_purpose(gateway, &head.caller, place.clone(), "fhir-search Subscription").await?;
+    read::audit_read_access(gateway, &head.caller, place, "fhir-search Subscription").await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let all = rows::registrations(&*snapshot, &gateway.tenant).await?;
     let is_own = |one: &Registration| {

@@ -74,8 +74,7 @@ async fn answer(
     let (gateway, caller) = (&app.gateway, &head.caller);
     let directory = gateway.directory(operation.resource_type());
     let name = format!("fhir-{} {}", operation.code(), operation.resource_type());
-    let place = (directory, name.as_str());
-    check_purpose(gateway, caller, place.clone()).await?;
+    check_purpose(gateway, caller, directory.clone(), name.as_str()).await?;
     let timestamp = render_instant(gateway.runtime.now());
     let result = match add_instance_definition(app, operation, id, arguments).await {
         Ok(arguments) => {
@@ -87,10 +86,10 @@ async fn answer(
     };
     match result {
         Ok(answer) => {
-            audit_read_access(gateway, caller, place).await?;
+            audit_read_access(gateway, caller, directory, name.as_str()).await?;
             Ok(json_response(200, &answer))
         }
-        Err(error) => Err(audit_failed_read(gateway, caller, place.0, place.1, error).await),
+        Err(error) => Err(audit_failed_read(gateway, caller, directory, &name, error).await),
     }
 }
 

@@ -106,8 +106,8 @@ async fn check(
     let resource_type = parse_resource_type(name)?;
     let (gateway, caller) = (&app.gateway, &head.caller);
     let operation = format!("fhir-validate {resource_type}");
-    let place = (gateway.directory(resource_type), operation.as_str());
-    check_purpose(gateway, caller, place.clone()).await?;
+    let place = gateway.directory(resource_type);
+    check_purpose(gateway, caller, place.clone(), operation.as_str()).await?;
     let received = receive_small(app, &head.headers, body).await?;
     let body = (!received.bytes.is_empty()).then(|| parse_operation_body(head, &received.bytes));
     let wanted = ValidateParameters::read(head, body.transpose()?)?;
@@ -123,7 +123,7 @@ async fn check(
             return Err(ApiError::new(ErrorCode::FhirStructure, reason).with_status(400));
         }
     };
-    audit_read_access(gateway, caller, place).await?;
+    audit_read_access(gateway, caller, place, operation.as_str()).await?;
     if wanted.mode.as_deref() == Some("delete") {
         let description = "the content of the resource does not prevent its deletion";
         let outcome = message(description, "informational", IssueSeverity::Information);

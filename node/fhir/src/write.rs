@@ -233,7 +233,7 @@ async fn write_one(
         }
         ("PATCH", ["fhir", name, id]) => {
             let patch = Patch::of_request(exchange, sent.media_type.as_deref())?;
-            patch::patch(exchange, key(name, id)?, (&patch, if_match)).await
+            patch::patch(exchange, key(name, id)?, &patch, if_match).await
         }
         ("POST", ["fhir", "Encounter", id, "$attend"]) => {
             telemedicine::attend(exchange, &key("Encounter", id)?.id, if_match).await
@@ -284,8 +284,8 @@ fn may_write(exchange: &Exchange, method: &str, entity: &EntityId, operation: &s
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     let holds_consents = ["Consent", "Bundle"].iter().any(|name| operation.ends_with(name));
     let somebody = gateway.patient("");
-    gateway.is_allowed(caller, action, (entity, operation))
-        || holds_consents && gateway.is_allowed(caller, action, (&somebody, RECORD_CONSENT))
+    gateway.is_allowed(caller, action, entity, operation)
+        || holds_consents && gateway.is_allowed(caller, action, &somebody, RECORD_CONSENT)
 }
 
 /// Returns whether a Bundle has only GET entries, each of which is authorised as a read.

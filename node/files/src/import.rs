@@ -43,9 +43,10 @@ pub use x12_acks::x12_acknowledgements;
 /// Returns `MED-FILE-007` if the resource has no identifier or conflicts with a record.
 pub async fn person(
     gateway: &Gateway,
-    described: (&str, &Value),
+    place: &str,
+    resource: &Value,
 ) -> Result<Option<EntityId>, ApiError> {
-    person_of_age(gateway, described, None).await
+    person_of_age(gateway, place, resource, None).await
 }
 
 /// Like [`person`], for an input that states an age. `birth_year` is computed from that age; it is
@@ -55,7 +56,8 @@ pub async fn person(
 /// See [`person`].
 pub async fn person_of_age(
     gateway: &Gateway,
-    (place, resource): (&str, &Value),
+    place: &str,
+    resource: &Value,
     birth_year: Option<i32>,
 ) -> Result<Option<EntityId>, ApiError> {
     let snapshot = gateway.runtime.snapshot().await?;

@@ -93,6 +93,6 @@ pub async fn change(
         };
         Ok(row)
     };
-    gateway.runtime.change_note((KIND, name), &changed).await?;
+    gateway.runtime.change_note(KIND, name, &changed).await?;
     load_accounts(gateway, &mut None).await
 }

@@ -96,7 +96,7 @@ pub async fn in_snapshot(
     snapshot: &dyn Snapshot,
     principal: &str,
 ) -> Result<Vec<Authorization>, SubmitError> {
-    let row = notes::read_note(snapshot, (&kind(principal), principal)).await?;
+    let row = notes::read_note(snapshot, &kind(principal), principal).await?;
     decode(row.as_deref(), now(gateway))
 }
 
@@ -116,7 +116,7 @@ async fn change<T: Send>(
             serde_json::to_vec(&all).map(Some).map_err(corrupt_row_error)
         }
     };
-    gateway.runtime.change_note((&kind(principal), principal), &changed).await?;
+    gateway.runtime.change_note(&kind(principal), principal, &changed).await?;
     result.into_inner().unwrap_or_else(PoisonError::into_inner).ok_or(SubmitError::OutcomeUnknown)
 }
 

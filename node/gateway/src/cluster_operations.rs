@@ -135,7 +135,7 @@ pub trait ClusterOperations: Send + Sync {
     }
 
     /// Returns the status that each node reports, keyed by node id.
-    fn told(&self) -> BoxFuture<'_, BTreeMap<u64, NodeReport>> {
+    fn node_reports(&self) -> BoxFuture<'_, BTreeMap<u64, NodeReport>> {
         Box::pin(async { BTreeMap::new() })
     }
 

@@ -203,8 +203,8 @@ impl Gateway {
     ) -> Result<Withheld, SubmitError> {
         let snapshot = self.runtime.snapshot().await?;
         let known = self.runtime.cached_state::<Patient>(&*snapshot, patient).await?;
-        let subject = (patient, &known.state);
-        let labels = self.runtime.withheld_labels::<Patient>(caller.access_request(), subject);
+        let labels =
+            self.runtime.withheld_labels::<Patient>(caller.access_request(), patient, &known.state);
         Ok(Withheld::of(&known.state, &labels))
     }
 
@@ -265,9 +265,10 @@ impl Gateway {
         caller: &Caller,
         origin: &Origin,
         entity: EntityId,
-        what: (AuditAction, &str, AuditOutcome),
+        action: AuditAction,
+        operation: &str,
+        outcome: AuditOutcome,
     ) -> AuditDraft {
-        let (action, operation, outcome) = what;
         AuditDraft {
             at: self.runtime.now(),
             principal: caller.principal.clone(),

@@ -67,7 +67,7 @@ pub struct Disclosure {
 impl Disclosure {
     /// Starts a disclosure. The audit record is filed under the entity `desk`, and policies are
     /// evaluated for `operation`.
-    pub fn new(gateway: &Gateway, caller: &Caller, (desk, operation): (EntityId, &str)) -> Self {
+    pub fn new(gateway: &Gateway, caller: &Caller, desk: EntityId, operation: &str) -> Self {
         let (gateway, caller, operation) = (gateway.clone(), caller.clone(), operation.to_owned());
         Self { gateway, caller, desk, operation, source: "api", patients: BTreeSet::new() }
     }
@@ -98,11 +98,10 @@ impl Disclosure {
         let (runtime, request) = (&self.gateway.runtime, self.caller.access_request());
         let has_purpose = matches!(request.authority, Authority::Internal)
             || purpose::check(request.purpose).is_ok();
-        if !has_purpose || !runtime.may_read::<Patient>(request, (patient, state), &self.operation)
-        {
+        if !has_purpose || !runtime.may_read::<Patient>(request, patient, state, &self.operation) {
             return None;
         }
-        let labels = runtime.withheld_labels::<Patient>(request, (patient, state));
+        let labels = runtime.withheld_labels::<Patient>(request, patient, state);
         Some(Permit { patient: patient.clone(), withheld: Withheld::of(state, &labels), labels })
     }
 
@@ -168,7 +167,13 @@ impl Disclosure {
     }
 
     fn audit_entry_for(&self, entity: EntityId) -> AuditDraft {
-        let what = (AuditAction::Read, self.operation.as_str(), AuditOutcome::Done);
-        self.gateway.draft(&self.caller, &self.origin(), entity, what)
+        self.gateway.draft(
+            &self.caller,
+            &self.origin(),
+            entity,
+            AuditAction::Read,
+            self.operation.as_str(),
+            AuditOutcome::Done,
+        )
     }
 }

@@ -127,7 +127,7 @@ pub async fn record(
     let snapshot = gateway.runtime.snapshot().await?;
     let state = load::load::<Patient>(&*snapshot, &entity).await?.state;
     let labels =
-        gateway.runtime.withheld_labels::<Patient>(caller.access_request(), (&entity, &state));
+        gateway.runtime.withheld_labels::<Patient>(caller.access_request(), &entity, &state);
     let withheld = Withheld::of(&state, &labels);
     let corrections = state.corrections;
     Ok((VisibleRecord { entity, withheld, corrections }, state.links.into_keys().collect()))
@@ -253,8 +253,9 @@ impl RecordWalk {
     ) -> Result<Self, SubmitError> {
         record.corrections.retain(|correction| correction.at <= wanted.known_at);
         let entity = record.entity.clone();
-        let begin = (wanted.direction, wanted.begin(snapshot, &entity).await?);
-        let moments = TimeIndexCursor::new(entity, begin, wanted.limit.saturating_add(1));
+        let begin = wanted.begin(snapshot, &entity).await?;
+        let moments =
+            TimeIndexCursor::new(entity, wanted.direction, begin, wanted.limit.saturating_add(1));
         Ok(Self { record, moments, ready: VecDeque::new(), is_over: false })
     }
 

@@ -55,7 +55,7 @@ async fn read_board(
     source: &'static str,
     facility: &EntityId,
 ) -> Result<(BedBoard, Disclosure), SubmitError> {
-    let disclosure = Disclosure::new(gateway, caller, (facility.clone(), OPERATION)).via(source);
+    let disclosure = Disclosure::new(gateway, caller, facility.clone(), OPERATION).via(source);
     let question = Command::Read(Read::BedBoard);
     let envelope = gateway.envelope(caller, &disclosure.origin(), facility.clone(), question);
     let attachments = Attachments { recorded: true, ..Attachments::default() };

@@ -95,7 +95,7 @@ impl Listing<'_> {
 
     async fn cipher(&self) -> Result<LessSafeKey, SubmitError> {
         let Gateway { runtime, rng, tenant, .. } = self.gateway;
-        let secret = secrets::shared(runtime, &**rng, (tenant, USED_FOR)).await?;
+        let secret = secrets::shared(runtime, &**rng, tenant, USED_FOR).await?;
         let key = UnboundKey::new(&AES_256_GCM, &secret);
         let damaged = |_| SubmitError::Damaged { place: "shared secret".to_owned() };
         key.map(LessSafeKey::new).map_err(damaged)

@@ -135,8 +135,15 @@ pub async fn keep_or_refile(
         message: Some(digest),
     };
     let operation = format!("quarantine {}", refused.channel);
-    let what = (AuditAction::Create, operation.as_str(), AuditOutcome::Rejected(refused.code));
-    let draft = gateway.draft(caller, &origin, gateway.facility("quarantine"), what);
+    let rejected = AuditOutcome::Rejected(refused.code);
+    let draft = gateway.draft(
+        caller,
+        &origin,
+        gateway.facility("quarantine"),
+        AuditAction::Create,
+        operation.as_str(),
+        rejected,
+    );
     gateway.runtime.record(draft, rows).await?;
     Ok(id)
 }
@@ -287,8 +294,14 @@ async fn record_resolution(
         message: None,
     };
     let operation = format!("quarantine {step}");
-    let what = (AuditAction::Execute, operation.as_str(), outcome);
-    let draft = gateway.draft(caller, &origin, gateway.facility("quarantine"), what);
+    let draft = gateway.draft(
+        caller,
+        &origin,
+        gateway.facility("quarantine"),
+        AuditAction::Execute,
+        operation.as_str(),
+        outcome,
+    );
     gateway.runtime.record(draft, rows).await
 }
 

@@ -91,7 +91,14 @@ impl Arrivals {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note(&self, tenant: &TenantId, source: &str, now: (Timestamp, i64), arrival: &Arrival<'_>) {
+    fn note(
+        &self,
+        tenant: &TenantId,
+        source: &str,
+        now: Timestamp,
+        day: i64,
+        arrival: &Arrival<'_>,
+    ) {
         let mut inside = self.lock_state();
         if !inside.counted.contains_key(tenant) {
             inside.counted.insert(tenant.clone(), BTreeMap::new());
@@ -105,7 +112,7 @@ impl Arrivals {
                 sources.insert(name.to_owned(), SourceCounts::default());
             }
             if let Some(counted) = sources.get_mut(name) {
-                counted.tally.note(now, arrival);
+                counted.tally.note(now, day, arrival);
                 counted.has_news = true;
             }
         }
@@ -116,7 +123,7 @@ impl Arrivals {
 pub fn record_arrival(gateway: &Gateway, source: &str, arrival: &Arrival<'_>) {
     let now = gateway.runtime.now();
     let day = gateway.limits.zone().day(now);
-    gateway.shared.get::<Arrivals>().note(&gateway.tenant, source, (now, day), arrival);
+    gateway.shared.get::<Arrivals>().note(&gateway.tenant, source, now, day, arrival);
 }
 
 /// Counts a message from a system that is identified by its principal, such as a FHIR client.

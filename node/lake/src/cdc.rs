@@ -145,7 +145,7 @@ impl Harvester {
         let has_site_views = places.views.is_some();
         let definitions = ViewSet { digest: views::digest(&views), has_site_views };
         let opening = move || {
-            let mut lake = Lake::open(files, shapes, (&*rng, now), history_hours)?;
+            let mut lake = Lake::open(files, shapes, &*rng, now, history_hours)?;
             lake.require_views(definitions, now).map(|()| lake)
         };
         let lake = gateway.offload.run(opening).await.map_err(|_| LakeError::Unfinished)??;

@@ -82,7 +82,8 @@ impl Lake {
     pub fn open(
         files: Files,
         shapes: Vec<Shape>,
-        (rng, now): (&dyn Rng, Timestamp),
+        rng: &dyn Rng,
+        now: Timestamp,
         history_hours: u64,
     ) -> Result<Self, LakeError> {
         let at = now.unix_micros() / MICROS_PER_MS;

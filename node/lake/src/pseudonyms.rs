@@ -46,7 +46,7 @@ impl Pseudonymiser {
 
     /// Creates the key deriver for the gateway's tenant.
     pub(crate) async fn of(gateway: &Gateway) -> Result<Self, SubmitError> {
-        let secret = secrets::shared(&gateway.runtime, &*gateway.rng, (&gateway.tenant, SECRET));
+        let secret = secrets::shared(&gateway.runtime, &*gateway.rng, &gateway.tenant, SECRET);
         Ok(Self::new(&secret.await?))
     }
 

@@ -297,7 +297,7 @@ pub fn copy(
     let filter = research_filter(from, now)?;
     record_export(from, now)?;
     let shapes = TABLES.into_iter().map(shape).chain([person()]).collect();
-    let lake = Lake::open(to, shapes, (rng, now), HISTORY_HOURS)?;
+    let lake = Lake::open(to, shapes, rng, now, HISTORY_HOURS)?;
     let (names, copied, people) =
         (Pseudonymiser::new(secret), ExportSummary::default(), BTreeSet::new());
     let mut copier = Copier { lake, names, filter, dates, now, number: 0, copied, people };

@@ -170,9 +170,14 @@ impl Changes<'_> {
         let tenant = self.record.entity.tenant().clone();
         let by = actors_core::search_index::search_parameter_id("Observation", "");
         let at = self.record.at.unix_micros();
-        let way = (Direction::Forth, None);
-        let mut rows =
-            SearchIndexCursor::new(&tenant, (by, IndexLookup::Changed), (at, at + 1), way);
+        let mut rows = SearchIndexCursor::new(
+            &tenant,
+            by,
+            IndexLookup::Changed,
+            (at, at + 1),
+            Direction::Forth,
+            None,
+        );
         while rows.peek(snapshot, 1).await?.is_some() {
             let Some(row) = rows.take() else { break };
             if let (true, Some(StoredAs::Version(version))) =

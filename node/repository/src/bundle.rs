@@ -115,8 +115,8 @@ async fn try_to_process(
     exchange.archive_ahead(&planned).await?;
     if planned.is_empty() && !plan.entries.is_empty() {
         // No write will audit this access, so audit it here.
-        let place = (exchange.gateway.directory("Bundle"), "fhir-bundle");
-        audit_read_access(&exchange.gateway, &exchange.caller, place).await?;
+        let place = exchange.gateway.directory("Bundle");
+        audit_read_access(&exchange.gateway, &exchange.caller, place, "fhir-bundle").await?;
     }
     match plan.kind {
         BundleKind::Transaction => {

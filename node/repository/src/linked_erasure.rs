@@ -170,7 +170,7 @@ pub async fn erase(
         before.extend(mentions::removal(&home, &body, &rest));
         None
     } else {
-        message_removal(gateway, &snapshot, (&home, &stored.meta), patient).await?
+        message_removal(gateway, &snapshot, &home, &stored.meta, patient).await?
     };
     let is_complete = removal.is_some();
     before.extend(removal.into_iter().flatten());
@@ -184,10 +184,11 @@ pub async fn erase(
 async fn message_removal(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
-    version: (&EntityId, &ResourceMeta),
+    home: &EntityId,
+    meta: &ResourceMeta,
     patient: &EntityId,
 ) -> Result<Option<Vec<Mutation>>, SubmitError> {
-    Ok(match messages::of_version(gateway, snapshot, version, patient).await? {
+    Ok(match messages::of_version(gateway, snapshot, home, meta, patient).await? {
         Some(message) => message.is_exclusive.then_some(message.removal),
         None => Some(Vec::new()),
     })

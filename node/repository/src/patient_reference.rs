@@ -41,7 +41,7 @@ pub(crate) async fn resolve_patient_id_in(
     id: &str,
 ) -> Result<EntityId, ApiError> {
     match resolve_patient_name(gateway, snapshot, id).await? {
-        NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => Ok(patient),
+        NameMatch::Found(patient) | NameMatch::NotFound(patient) => Ok(patient),
         NameMatch::Several(_) => {
             Err(ApiError::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER))
         }

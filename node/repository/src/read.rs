@@ -79,8 +79,7 @@ pub async fn audit_failed_read(
         AuditOutcome::Rejected(error.code)
     };
     let origin = read_origin(gateway);
-    let what = (AuditAction::Read, operation, outcome);
-    let draft = gateway.draft(caller, &origin, entity, what);
+    let draft = gateway.draft(caller, &origin, entity, AuditAction::Read, operation, outcome);
     match gateway.audit_access_once(caller, draft).await {
         Ok(()) => error,
         Err(failure) => failure.into(),
@@ -96,10 +95,17 @@ pub async fn audit_failed_read(
 pub async fn audit_read_access(
     gateway: &Gateway,
     caller: &Caller,
-    (entity, operation): (EntityId, &str),
+    entity: EntityId,
+    operation: &str,
 ) -> Result<(), SubmitError> {
-    let what = (AuditAction::Read, operation, AuditOutcome::Done);
-    let draft = gateway.draft(caller, &read_origin(gateway), entity, what);
+    let draft = gateway.draft(
+        caller,
+        &read_origin(gateway),
+        entity,
+        AuditAction::Read,
+        operation,
+        AuditOutcome::Done,
+    );
     gateway.audit_access_once(caller, draft).await
 }
 
@@ -111,9 +117,10 @@ pub async fn audit_read_access(
 pub async fn audit_empty_result(
     gateway: &Gateway,
     caller: &Caller,
-    audit_target: (EntityId, &str),
+    entity: EntityId,
+    operation: &str,
 ) -> Result<(), SubmitError> {
-    let disclosure = Disclosure::new(gateway, caller, audit_target).via("fhir");
+    let disclosure = Disclosure::new(gateway, caller, entity, operation).via("fhir");
     Box::pin(disclosure.release(())).await.map(Disclosed::into_inner)
 }
 
@@ -126,9 +133,10 @@ pub async fn audit_empty_result(
 pub async fn check_purpose(
     gateway: &Gateway,
     caller: &Caller,
-    (entity, operation): (EntityId, &str),
+    entity: EntityId,
+    operation: &str,
 ) -> Result<(), ApiError> {
-    let is_allowed = gateway.is_allowed(caller, AuditAction::Read, (&entity, operation))
+    let is_allowed = gateway.is_allowed(caller, AuditAction::Read, &entity, operation)
         || gateway.is_own_record(caller, &entity, operation).await?;
     check_purpose_and(is_allowed, gateway, caller, entity, operation).await
 }
@@ -177,10 +185,10 @@ pub async fn read(
     let mut owner = resource_index::owner(&*snapshot, tenant, &key.resource_type, &key.id).await?;
     if key.resource_type == "Patient" && owner.is_none() {
         key.id = match resolve_patient_name(gateway, &*snapshot, &key.id).await? {
-            NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => patient.key().to_owned(),
+            NameMatch::Found(patient) | NameMatch::NotFound(patient) => patient.key().to_owned(),
             NameMatch::Several(one) => {
                 let (entity, operation) = (one, "fhir-read Patient");
-                check_purpose(gateway, caller, (entity.clone(), operation)).await?;
+                check_purpose(gateway, caller, entity.clone(), operation).await?;
                 let error = ApiError::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER);
                 return Err(audit_failed_read(gateway, caller, entity, operation, error).await);
             }
@@ -192,7 +200,7 @@ pub async fn read(
             resource_index::check_unshared(&*snapshot, tenant, (&key.resource_type, &key.id)).await
     {
         let (entity, operation) = (owner.entity.clone(), "fhir-read Observation");
-        check_purpose(gateway, caller, (entity.clone(), operation)).await?;
+        check_purpose(gateway, caller, entity.clone(), operation).await?;
         return Err(audit_failed_read(gateway, caller, entity, operation, error).await);
     }
     let former = match (&owner, version) {
@@ -205,7 +213,7 @@ pub async fn read(
     if key.resource_type == "Patient" && owner.is_none() {
         let record = gateway.patient(&key.id);
         let current = read_person(gateway, caller, key, version).await?;
-        return scopes.check((&record, &current.resource), READ).await.map(|()| current);
+        return scopes.check(&record, &current.resource, READ).await.map(|()| current);
     }
     let Some(owner) = owner else {
         if key.resource_type == audit_log::AUDIT_EVENT
@@ -213,11 +221,11 @@ pub async fn read(
             && let Some(event) = Box::pin(audit_log::read_event(gateway, caller, &key.id)).await?
         {
             let log = gateway.facility("audit");
-            return scopes.check((&log, &event.resource), READ).await.map(|()| event);
+            return scopes.check(&log, &event.resource, READ).await.map(|()| event);
         }
         let entity = gateway.directory(&key.resource_type);
         let operation = format!("fhir-read {}", key.resource_type);
-        check_purpose(gateway, caller, (entity.clone(), &operation)).await?;
+        check_purpose(gateway, caller, entity.clone(), &operation).await?;
         let error = ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
         return Err(audit_failed_read(gateway, caller, entity, &operation, error).await);
     };
@@ -227,7 +235,7 @@ pub async fn read(
     }
     let owner = former.unwrap_or(owner.entity);
     let current = stored_version(gateway, &owner, &key, version).await?;
-    scopes.check((&owner, &current.resource), READ).await?;
+    scopes.check(&owner, &current.resource, READ).await?;
     let resource = guard::disclose(gateway, caller, &owner, &key, current.resource).await?;
     let missing = || ApiError::new(ErrorCode::FhirNotFound, "there is no such resource");
     let resource = stored::for_purpose(resource.ok_or_else(missing)?, &caller.purpose);

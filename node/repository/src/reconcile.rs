@@ -138,7 +138,13 @@ impl Job {
 
 async fn audit(gateway: &Gateway, caller: &Caller, operation: &str) -> Result<(), ApiError> {
     let origin = Origin { source: SourceId::new("api"), ..read_origin(gateway) };
-    let what = (AuditAction::Execute, operation, AuditOutcome::Done);
-    let draft = gateway.draft(caller, &origin, gateway.facility("cluster"), what);
+    let draft = gateway.draft(
+        caller,
+        &origin,
+        gateway.facility("cluster"),
+        AuditAction::Execute,
+        operation,
+        AuditOutcome::Done,
+    );
     Ok(gateway.runtime.record(draft, Vec::new()).await?)
 }

@@ -35,7 +35,8 @@ const ATTEMPTS_MAX: usize = 3;
 /// have been processed.
 pub async fn run(site: &Gateway) -> Result<(), SubmitError> {
     let runtime = &site.runtime;
-    if notes::read_note(&*runtime.snapshot().await?, DONE).await?.is_some() {
+    let (note_kind, note_name) = DONE;
+    if notes::read_note(&*runtime.snapshot().await?, note_kind, note_name).await?.is_some() {
         return Ok(());
     }
     let (mut journals, mut failure) = (scan::Journals::default(), None);
@@ -58,7 +59,7 @@ pub async fn run(site: &Gateway) -> Result<(), SubmitError> {
     }
     match failure {
         Some(error) => Err(error),
-        None => runtime.change_note(DONE, &|_| Ok(Some(Vec::new()))).await,
+        None => runtime.change_note(note_kind, note_name, &|_| Ok(Some(Vec::new()))).await,
     }
 }
 

@@ -65,7 +65,8 @@ pub async fn find(
 pub fn store(
     gateway: &Gateway,
     caller: &Caller,
-    (source, raw): (&SourceId, Bytes),
+    source: &SourceId,
+    raw: Bytes,
     transaction: &Value,
 ) -> BoxFuture<'static, Result<(), ApiError>> {
     let (message, now) = (MessageDigest::of(&raw), gateway.runtime.now());

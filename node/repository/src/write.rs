@@ -180,7 +180,7 @@ async fn try_to_create(
             let owner = resource_index::owner(&*snapshot, tenant, resource_type, &id).await?;
             let directory = || gateway.directory(resource_type);
             let entity = owner.map_or_else(directory, |owner| owner.entity);
-            audit_read_access(gateway, &exchange.caller, (entity, &operation)).await?;
+            audit_read_access(gateway, &exchange.caller, entity, &operation).await?;
             let resource_type = resource_type.to_owned();
             return Ok(WriteAttempt::Done(WriteResult::Found(ResourceKey { resource_type, id })));
         }
@@ -241,8 +241,14 @@ pub async fn delete(
         drop(snapshot);
         let Some(planned) = planned else {
             let directory = gateway.directory(&key.resource_type);
-            let what = (AuditAction::Delete, operation.as_str(), AuditOutcome::Done);
-            let draft = gateway.draft(&exchange.caller, &exchange.origin(""), directory, what);
+            let draft = gateway.draft(
+                &exchange.caller,
+                &exchange.origin(""),
+                directory,
+                AuditAction::Delete,
+                operation.as_str(),
+                AuditOutcome::Done,
+            );
             gateway.runtime.record(draft, Vec::new()).await?;
             return Ok(WriteResult::Nothing);
         };

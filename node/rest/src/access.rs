@@ -30,7 +30,7 @@ pub async fn check_purpose(
     entity: EntityId,
     operation: &str,
 ) -> Result<(), ApiError> {
-    node_repository::read::check_purpose(&app.gateway, &head.caller, (entity, operation)).await
+    node_repository::read::check_purpose(&app.gateway, &head.caller, entity, operation).await
 }
 
 /// Audits a denial that was not decided by an entity.
@@ -105,8 +105,7 @@ fn audit_entry_for(
         content: MessageDigest::default(),
         message: None,
     };
-    let what = (action, operation, AuditOutcome::Done);
-    gateway.draft(&head.caller, &origin, entity, what)
+    gateway.draft(&head.caller, &origin, entity, action, operation, AuditOutcome::Done)
 }
 
 /// Checks the purpose of use and audits the access.
@@ -137,7 +136,7 @@ pub async fn begin_list(
     operation: &str,
 ) -> Result<Disclosure, ApiError> {
     check_purpose(app, head, desk.clone(), operation).await?;
-    Ok(Disclosure::new(&app.gateway, &head.caller, (desk, operation)))
+    Ok(Disclosure::new(&app.gateway, &head.caller, desk, operation))
 }
 
 /// The body of a write request, with the origin of the resulting command.
@@ -345,9 +344,15 @@ pub async fn record_session<T>(
     let name: String = name.chars().take(64).collect();
     let caller = Caller::unproven(name, "HSYSADMIN").from(head.caller.client);
     let gateway = &app.gateway;
-    let what = (AuditAction::Execute, operation, outcome);
     let origin = read_origin(gateway);
-    let draft = gateway.draft(&caller, &origin, gateway.facility(SESSIONS), what);
+    let draft = gateway.draft(
+        &caller,
+        &origin,
+        gateway.facility(SESSIONS),
+        AuditAction::Execute,
+        operation,
+        outcome,
+    );
     gateway.runtime.record(draft, Vec::new()).await?;
     result
 }

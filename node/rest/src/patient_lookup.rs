@@ -75,12 +75,12 @@ pub async fn visible_patient(
     operation: &str,
 ) -> Result<EntityId, ApiError> {
     let patient = patient(app, head, name, operation).await?;
-    let disclosure = Disclosure::new(&app.gateway, &head.caller, (patient.clone(), operation));
+    let disclosure = Disclosure::new(&app.gateway, &head.caller, patient.clone(), operation);
     let snapshot = app.gateway.runtime.snapshot().await?;
     if Box::pin(disclosure.check(&*snapshot, &patient)).await?.is_some() {
         return Ok(patient);
     }
-    only_match(app, head, NameMatch::Nobody(patient), operation).await
+    only_match(app, head, NameMatch::NotFound(patient), operation).await
 }
 
 async fn resolve_with_purpose_check(
@@ -93,7 +93,7 @@ async fn resolve_with_purpose_check(
     let snapshot = app.gateway.runtime.snapshot().await?;
     let named = resolve_patient_name(&app.gateway, &*snapshot, name).await?;
     drop(snapshot);
-    let (NameMatch::Somebody(whom) | NameMatch::Nobody(whom) | NameMatch::Several(whom)) =
+    let (NameMatch::Found(whom) | NameMatch::NotFound(whom) | NameMatch::Several(whom)) =
         named.clone();
     let subject = desk.map_or(whom, |desk| app.gateway.facility(desk));
     check_purpose(app, head, subject, operation).await?;
@@ -107,11 +107,11 @@ async fn only_match(
     operation: &str,
 ) -> Result<EntityId, ApiError> {
     let (whom, error) = match named {
-        NameMatch::Somebody(patient) => return Ok(patient),
+        NameMatch::Found(patient) => return Ok(patient),
         // An erased record cannot be looked up, but its entity still recognises a repeated erase
         // request (ONCE-1).
-        NameMatch::Nobody(patient) if operation == ERASE => return Ok(patient),
-        NameMatch::Nobody(whom) => {
+        NameMatch::NotFound(patient) if operation == ERASE => return Ok(patient),
+        NameMatch::NotFound(whom) => {
             (whom, ApiError::new(ErrorCode::PatientUnknown, "there is no such patient"))
         }
         NameMatch::Several(whom) => {

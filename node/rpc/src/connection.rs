@@ -181,7 +181,7 @@ impl RpcConnection {
         desk: &str,
     ) -> Result<(), Failure> {
         let entity = self.service.gateway.facility(desk);
-        if self.service.gateway.is_allowed(&access.caller, action, (&entity, desk)) {
+        if self.service.gateway.is_allowed(&access.caller, action, &entity, desk) {
             return Ok(());
         }
         let failure = Failure::new(ErrorCode::AccessDenied, "no policy allows this");

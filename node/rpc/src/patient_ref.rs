@@ -95,14 +95,14 @@ impl PatientRef {
         let named = resolve_patient_name(&service.gateway, &*snapshot, &self.name).await?;
         drop(snapshot);
         match named {
-            NameMatch::Somebody(patient) => {
+            NameMatch::Found(patient) => {
                 if patient == self.by_key {
                     service.known.add(&patient);
                 }
                 Ok(self.found.get_or_init(|| patient).clone())
             }
             // Do not cache this result: a later admission may assign the identifier to a patient.
-            NameMatch::Nobody(patient) => Ok(patient),
+            NameMatch::NotFound(patient) => Ok(patient),
             NameMatch::Several(one) => {
                 let failure = Failure::new(ErrorCode::PatientAmbiguous, AMBIGUOUS_IDENTIFIER);
                 Err(service.audit_rejection(caller, one, action, "rpc-patient", failure).await)

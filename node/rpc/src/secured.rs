@@ -50,10 +50,7 @@ pub struct SecuredConfig {
 impl SecuredConfig {
     /// Creates a configuration with the default limits.
     #[must_use]
-    pub fn new(
-        security: PeerSecurity,
-        (clock, carrier): (Arc<dyn Clock>, Arc<dyn Network>),
-    ) -> Self {
+    pub fn new(security: PeerSecurity, clock: Arc<dyn Clock>, carrier: Arc<dyn Network>) -> Self {
         Self { security, handshake_ms_max: 5_000, handshakes_max: 64, clock, carrier }
     }
 }

@@ -214,7 +214,7 @@ impl Service {
         outcome: AuditOutcome,
     ) -> Result<(), Failure> {
         let origin = self.query_origin();
-        let draft = self.gateway.draft(caller, &origin, entity, (action, operation, outcome));
+        let draft = self.gateway.draft(caller, &origin, entity, action, operation, outcome);
         Ok(self.gateway.runtime.record(draft, Vec::new()).await?)
     }
 

@@ -10,7 +10,7 @@ use actors_store::Store;
 use node_app::NodeError;
 use node_app::layout::STORE_FOLDER;
 use node_app::sealing::{self, maintain_keys};
-use node_cli::commands::keys::{RootKeyArguments, real_disk_and_rng};
+use node_cli::commands::keys::RootKeyArguments;
 use node_cli::environment;
 use node_cli::failure::Failure;
 use node_cli::screen::{Screen, output};
@@ -63,13 +63,13 @@ pub async fn run(arguments: StoreArguments, screen: Screen) -> Result<(), Failur
     let store = open(&arguments.data)?;
     let (files, root) =
         (Arc::clone(&store) as Arc<dyn Store>, arguments.root_key.root(&arguments.data)?);
-    let rows = sealing::open(files, &real_disk_and_rng(), &arguments.data, Some(&root)).await;
+    let node_app::Environment { disk, rng, .. } = environment::real();
+    let rows = sealing::open(files, &disk, &rng, &arguments.data, Some(&root)).await;
     let rows = rows.map_err(|error| Failure::from(NodeError::from(error)))?;
     let stopping = watch::Sender::new(false);
     if let Some(sealed) = rows.sealed.clone() {
         let (data, stopped) = (arguments.data.clone(), stopping.subscribe());
-        let looking =
-            async move { maintain_keys(sealed, real_disk_and_rng(), &data, stopped).await };
+        let looking = async move { maintain_keys(sealed, disk, rng, &data, stopped).await };
         tokio::spawn(looking);
     }
     let served = ServedStore::new(Arc::clone(&rows.port));
@@ -77,7 +77,7 @@ pub async fn run(arguments: StoreArguments, screen: Screen) -> Result<(), Failur
     let address =
         address.ok_or_else(|| Failure::usage(format!("not an address: {}", arguments.listen)))?;
     let real = environment::real();
-    let secured = SecuredConfig::new(security, (real.clock, real.network));
+    let secured = SecuredConfig::new(security, real.clock, real.network);
     let acceptor = StoreAcceptor::bind(address, secured).await.map_err(listen_failure)?;
     screen.note(
         "warning: one process, one disk: if this store stops, the whole cluster stops; for \

@@ -44,7 +44,8 @@ pub struct Rows<'a, F> {
 /// as a row of this table. Such a line is never treated as the continuation of a quoted cell.
 pub const fn rows<F: Fn(&[&str]) -> bool>(
     text: &str,
-    (separator, columns): (u8, usize),
+    separator: u8,
+    columns: usize,
     is_row: F,
 ) -> Rows<'_, F> {
     Rows { rest: text, line: 1, separator, columns, is_row }
@@ -192,7 +193,7 @@ mod tests {
             Ok(cells) => format!("{} {}", row.line, cells.join("|")),
             Err(fault) => format!("{} {fault:?} {}", row.line, row.text.trim_end()),
         };
-        rows(text, (b',', 3), is_row).map(show).collect()
+        rows(text, b',', 3, is_row).map(show).collect()
     }
 
     #[test]

@@ -90,7 +90,7 @@ pub fn apply_step_update(
         ("end", tags::PERFORMED_PROCEDURE_STEP_END_DATE, tags::PERFORMED_PROCEDURE_STEP_END_TIME),
     ];
     for (name, date, time) in ends {
-        if let Some(at) = moment(attributes, (date, time), attributes, reading) {
+        if let Some(at) = moment(attributes, date, time, attributes, reading) {
             procedure["performedPeriod"][name] = json!(at);
         }
     }

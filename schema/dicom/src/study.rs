@@ -127,14 +127,13 @@ pub fn imaging_study(
         name if name.is_empty() => Value::Null,
         name => json!({ "display": name }),
     };
-    let started = (tags::STUDY_DATE, tags::STUDY_TIME);
     strip_empty_json(json!({
         "resourceType": "ImagingStudy",
         "identifier": [{ "system": "urn:dicom:uid", "value": uid }, accession],
         "status": "available",
         "modality": modalities.iter().map(|one| coding(DICOM, one, "")).collect::<Vec<_>>(),
         "subject": { "reference": subject },
-        "started": moment(attributes, started, attributes, reading),
+        "started": moment(attributes, tags::STUDY_DATE, tags::STUDY_TIME, attributes, reading),
         "basedOn": order,
         "referrer": named(tags::REFERRING_PHYSICIAN_NAME),
         "interpreter": [named(tags::NAME_OF_PHYSICIANS_READING_STUDY)],
@@ -161,11 +160,16 @@ fn series(
     reading: &ConversionContext<'_>,
 ) -> Value {
     let attributes = &series.attributes;
-    let started = (tags::SERIES_DATE, tags::SERIES_TIME);
-    let performed =
-        (tags::PERFORMED_PROCEDURE_STEP_START_DATE, tags::PERFORMED_PROCEDURE_STEP_START_TIME);
-    let started = moment(attributes, started, study, reading)
-        .or_else(|| moment(attributes, performed, study, reading));
+    let started =
+        moment(attributes, tags::SERIES_DATE, tags::SERIES_TIME, study, reading).or_else(|| {
+            moment(
+                attributes,
+                tags::PERFORMED_PROCEDURE_STEP_START_DATE,
+                tags::PERFORMED_PROCEDURE_STEP_START_TIME,
+                study,
+                reading,
+            )
+        });
     let performers = [tags::PERFORMING_PHYSICIAN_NAME, tags::OPERATORS_NAME];
     let performers = performers.iter().flat_map(|tag| attributes.text(*tag).split('\\'));
     let performers = performers.map(display).filter(|name| !name.is_empty());
@@ -208,7 +212,8 @@ fn number(attributes: &Attributes, tag: dicom_core::Tag) -> Option<u32> {
 /// Combines a date and a time, in the time zone of the study.
 pub(crate) fn moment(
     attributes: &Attributes,
-    (date, time): (dicom_core::Tag, dicom_core::Tag),
+    date: dicom_core::Tag,
+    time: dicom_core::Tag,
     study: &Attributes,
     reading: &ConversionContext<'_>,
 ) -> Option<String> {

@@ -54,7 +54,7 @@ pub fn read_parts(
     };
     let mut builder = PartBuilder::new(table.head(), bytes.len());
     for Row { line, text, cells } in
-        delimited::rows(table.body(), (table.separator, table.width), is_row)
+        delimited::rows(table.body(), table.separator, table.width, is_row)
     {
         let number = table.lines_above + line;
         let place = format!("row {number}");

@@ -54,7 +54,7 @@ impl Table {
         lines_above += 1;
         let refuse =
             |code, reason: String| Refusal::new(code, format!("row {lines_above}"), reason);
-        let header = delimited::rows(first, (separator, COLUMNS_MAX), |_| false).next();
+        let header = delimited::rows(first, separator, COLUMNS_MAX, |_| false).next();
         let names =
             header.map_or(Ok(Vec::new()), |row| row.cells).map_err(|fault| match fault {
                 RowFault::UnclosedQuote => refuse(ErrorCode::FileUnreadable, fault.to_string()),

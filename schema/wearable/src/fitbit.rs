@@ -53,8 +53,9 @@ pub(crate) fn read(
 ) -> Result<Parts, Refusal> {
     let text = decoded(bytes);
     let (head, body) = split_line(text.trim_start_matches(['\r', '\n']));
-    let (columns, layout) = header(head)?;
-    let Table { users, mut left, skipped } = rows(body, &columns, layout, bytes.len())?;
+    let (columns, (separator, column_count)) = header(head)?;
+    let Table { users, mut left, skipped } =
+        rows(body, &columns, separator, column_count, bytes.len())?;
     if users.is_empty() {
         return Err(header_error(ErrorCode::FileMissing, "the table has no readable rows"));
     }
@@ -105,7 +106,7 @@ pub(crate) fn read(
 fn header(head: &str) -> Result<(Columns, (u8, usize)), Refusal> {
     let count = |separator: &u8| head.bytes().filter(|byte| byte == separator).count();
     let separator = [b',', b';', b'\t'].into_iter().max_by_key(count).unwrap_or(b',');
-    let row = delimited::rows(head, (separator, COLUMNS_MAX), |_| false).next();
+    let row = delimited::rows(head, separator, COLUMNS_MAX, |_| false).next();
     let names = row.map_or(Ok(Vec::new()), |row| row.cells).map_err(|fault| match fault {
         RowFault::UnclosedQuote => header_error(ErrorCode::FileUnreadable, &fault.to_string()),
         RowFault::TooManyCells => header_error(ErrorCode::FileTooLarge, "has too many columns"),
@@ -119,12 +120,15 @@ fn header(head: &str) -> Result<(Columns, (u8, usize)), Refusal> {
 fn rows<'a>(
     body: &'a str,
     columns: &Columns,
-    layout: (u8, usize),
+    separator: u8,
+    column_count: usize,
     length: usize,
 ) -> Result<Table<'a>, Refusal> {
     let (mut table, mut budget) = (Table::default(), Budget::for_input(length));
     // Cells in these tables never contain line breaks, so every line is a row.
-    for delimited::Row { line, text, cells } in delimited::rows(body, layout, |_| true) {
+    for delimited::Row { line, text, cells } in
+        delimited::rows(body, separator, column_count, |_| true)
+    {
         let number = line + 1;
         let cells =
             cells.map_err(|fault| Problem::value("", fault.to_string())).and_then(|cells| {

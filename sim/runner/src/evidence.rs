@@ -209,7 +209,7 @@ fn recover_durable(left: &RunRemains<'_>) -> Result<Durable, String> {
         .map_err(|error| format!("the store does not open after a power cut: {error}"))?;
     let mut rows = Arc::new(store) as Arc<dyn Store>;
     if left.plan.is_sealed {
-        let opened = runtime.block_on(open_encrypted(rows, &(disk, rng)));
+        let opened = runtime.block_on(open_encrypted(rows, disk, rng));
         rows = opened.map_err(|error| format!("keys are lost: {error}"))?.port;
     }
     runtime.block_on(read(&*rows)).map_err(|error| error.to_string())

@@ -11,7 +11,7 @@ use actors_store::{CommitRequest, Mutation, Store};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use node_app::sealing::{
-    DiskAndRng, GivenRoot, OpenedStore, RENEW_FILE, ROOT_KEY_FILE, maintain_keys, open_shared,
+    GivenRoot, OpenedStore, RENEW_FILE, ROOT_KEY_FILE, maintain_keys, open_shared,
 };
 use node_app::{GivenStore, StoreConfig};
 use node_store_embedded::{EmbeddedStore, Execution, Options};
@@ -108,8 +108,8 @@ impl Stores {
         });
         let root = (cluster.is_some() && plan.is_sealed).then(|| {
             let rng = Arc::new(Seed(plan.seed).stream("root key"));
-            let means: DiskAndRng = (Arc::new(FakeDisk::new(plan.seed)), rng);
-            GivenRoot::file(&means, Path::new(ROOT_KEY_FILE))
+            let disk = Arc::new(FakeDisk::new(plan.seed));
+            GivenRoot::file(disk, rng, Path::new(ROOT_KEY_FILE))
         });
         let (commits, reader) = (Arc::default(), Arc::default());
         Self { commits, cluster, is_sealed: plan.is_sealed, root, reader }
@@ -191,15 +191,16 @@ impl Stores {
         }
         let keys = Path::new(KEYS_FOLDER);
         context.disk.create_dir(keys)?;
-        let means: DiskAndRng = (Arc::new(context.disk.clone()), Arc::clone(&context.rng) as _);
+        let disk: Arc<dyn Disk> = Arc::new(context.disk.clone());
+        let rng: Arc<dyn Rng> = Arc::clone(&context.rng) as _;
         if context.rng.below(KEY_ROTATION_ONE_IN) == 0 {
             context.disk.open(&keys.join(RENEW_FILE), OpenMode::CreateOrOpen)?;
         }
-        let opened = open_encrypted(files, &means).await?;
+        let opened = open_encrypted(files, Arc::clone(&disk), Arc::clone(&rng)).await?;
         if let Some(sealed) = opened.sealed {
             let stopping = context.stopping.clone();
             tokio::task::spawn_local(async move {
-                maintain_keys(sealed, means, Path::new(KEYS_FOLDER), stopping).await;
+                maintain_keys(sealed, disk, rng, Path::new(KEYS_FOLDER), stopping).await;
             });
         }
         Ok(opened.port)
@@ -243,11 +244,12 @@ impl Stores {
 /// Opens the decrypting row layer over the files of an encrypted store.
 pub(crate) async fn open_encrypted(
     files: Arc<dyn Store>,
-    means: &DiskAndRng,
+    disk: Arc<dyn Disk>,
+    rng: Arc<dyn Rng>,
 ) -> Result<OpenedStore, SealError> {
     let keys = Path::new(KEYS_FOLDER);
-    let root = GivenRoot::file(means, &keys.join(ROOT_KEY_FILE));
-    node_app::sealing::open(files, means, keys, Some(&root)).await
+    let root = GivenRoot::file(Arc::clone(&disk), Arc::clone(&rng), &keys.join(ROOT_KEY_FILE));
+    node_app::sealing::open(files, &disk, &rng, keys, Some(&root)).await
 }
 
 fn embedded(context: &HostContext, folder: &str) -> anyhow::Result<Arc<EmbeddedStore>> {

@@ -133,9 +133,15 @@ async fn of_device(
     bytes: &mut usize,
 ) -> Result<Vec<Observation>, SubmitError> {
     let at = record.recorded_at.unix_micros();
-    let lookup = (search_parameter_id(OBSERVATION, ""), IndexLookup::Changed);
-    let mut rows =
-        SearchIndexCursor::new(device.tenant(), lookup, (at, at + 1), (Direction::Forth, None));
+    let by = search_parameter_id(OBSERVATION, "");
+    let mut rows = SearchIndexCursor::new(
+        device.tenant(),
+        by,
+        IndexLookup::Changed,
+        (at, at + 1),
+        Direction::Forth,
+        None,
+    );
     let mut ids = Vec::new();
     while rows.peek(snapshot, PAGE_ITEMS_MAX).await?.is_some() {
         let version = Some(StoredAs::Version(record.sequence));

@@ -77,7 +77,7 @@ pub async fn resource_owner(
     id: &str,
 ) -> Result<Option<EntityId>, SubmitError> {
     let prefix = keys::index("resource", tenant.as_str()).text(resource_type).text(id).finish();
-    Ok(scan(snapshot, tenant, prefix, 0, (None, 1)).await?.entities.pop())
+    Ok(scan(snapshot, tenant, prefix, 0, None, 1).await?.entities.pop())
 }
 
 /// Returns the current owner of a FHIR resource and all former owners that were not erased, in key
@@ -94,7 +94,7 @@ pub async fn resource_owners(
     let prefix = keys::index("resource", tenant.as_str()).text(resource_type).text(id).finish();
     let (mut owners, mut after) = (Vec::new(), None);
     loop {
-        let page = scan(snapshot, tenant, prefix.clone(), 0, (after, PAGE_ITEMS_MAX)).await?;
+        let page = scan(snapshot, tenant, prefix.clone(), 0, after, PAGE_ITEMS_MAX).await?;
         owners.extend(page.entities);
         after = page.next;
         if after.is_none() {
@@ -115,7 +115,7 @@ pub async fn resources_of_type(
     limit: usize,
 ) -> Result<EntityPage, SubmitError> {
     let prefix = keys::index("resource", tenant.as_str()).text(resource_type).finish();
-    scan(snapshot, tenant, prefix, 1, (after, limit)).await
+    scan(snapshot, tenant, prefix, 1, after, limit).await
 }
 
 /// Returns the entities with open alerts.
@@ -129,7 +129,7 @@ pub async fn with_open_alerts(
     limit: usize,
 ) -> Result<EntityPage, SubmitError> {
     let prefix = keys::index("open-alerts", tenant.as_str()).finish();
-    scan(snapshot, tenant, prefix, 0, (after, limit)).await
+    scan(snapshot, tenant, prefix, 0, after, limit).await
 }
 
 /// Returns whether an entity has open alerts.

@@ -44,9 +44,9 @@ pub(crate) async fn scan(
     tenant: &TenantId,
     prefix: Bytes,
     skip_texts: usize,
-    page: (Option<Bytes>, usize),
+    after: Option<Bytes>,
+    limit: usize,
 ) -> Result<EntityPage, SubmitError> {
-    let (after, limit) = page;
     let range = page_range(&prefix, after);
     let rows = snapshot.range(RangeQuery::forward(range, limit.clamp(1, PAGE_ITEMS_MAX))).await?;
     let mut found = EntityPage::default();

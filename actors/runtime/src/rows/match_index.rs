@@ -50,7 +50,7 @@ pub async fn with_key(
     limit: usize,
 ) -> Result<Vec<EntityId>, SubmitError> {
     let prefix = keys::index("alike", tenant.as_str()).text(key).finish();
-    Ok(scan(snapshot, tenant, prefix, 0, (None, limit)).await?.entities)
+    Ok(scan(snapshot, tenant, prefix, 0, None, limit).await?.entities)
 }
 
 /// Returns whether two patients have been marked as different people.

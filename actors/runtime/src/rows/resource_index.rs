@@ -188,9 +188,11 @@ impl SearchIndexCursor {
     #[must_use]
     pub fn new(
         tenant: &TenantId,
-        (by, lookup): (u32, IndexLookup),
+        by: u32,
+        lookup: IndexLookup,
         (from, to): (i64, i64),
-        (direction, after): (Direction, Option<SortPosition>),
+        direction: Direction,
+        after: Option<SortPosition>,
     ) -> Self {
         let row = match &lookup {
             IndexLookup::Changed => keys::index("changed", tenant.as_str()).unsigned(u64::from(by)),

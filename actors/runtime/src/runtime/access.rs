@@ -56,7 +56,8 @@ impl Runtime {
     pub fn may_read<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
         operation: &str,
     ) -> bool {
         let note = AuditNote::new(AuditAction::Read, operation);
@@ -69,8 +70,10 @@ impl Runtime {
     pub fn may_change<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
-        (action, operation): (AuditAction, &str),
+        entity: &EntityId,
+        state: &E::State,
+        action: AuditAction,
+        operation: &str,
     ) -> bool {
         let note = AuditNote::new(action, operation);
         self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
@@ -80,7 +83,7 @@ impl Runtime {
     /// without activating it.
     #[must_use]
     pub fn may_query(&self, request: AccessRequest<'_>, entity: &EntityId, facts: Facts) -> bool {
-        self.may_read_by_facts(request, (entity, facts), "query")
+        self.may_read_by_facts(request, entity, facts, "query")
     }
 
     /// Like [`Runtime::may_query`], for a specific operation.
@@ -88,7 +91,8 @@ impl Runtime {
     pub fn may_read_by_facts(
         &self,
         request: AccessRequest<'_>,
-        (entity, facts): (&EntityId, Facts),
+        entity: &EntityId,
+        facts: Facts,
         operation: &str,
     ) -> bool {
         let note = AuditNote::new(AuditAction::Read, operation);
@@ -179,7 +183,8 @@ impl Runtime {
     pub fn withheld_labels<E: Entity>(
         &self,
         request: AccessRequest<'_>,
-        (entity, state): (&EntityId, &E::State),
+        entity: &EntityId,
+        state: &E::State,
     ) -> Vec<String> {
         self.access().withheld_labels::<E>(request, entity, state)
     }

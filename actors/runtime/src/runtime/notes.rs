@@ -44,7 +44,8 @@ pub async fn count(snapshot: &dyn Snapshot, kind: &str) -> Result<u64, SubmitErr
 /// Returns [`SubmitError`] if the store cannot be read.
 pub async fn read_note(
     snapshot: &dyn Snapshot,
-    (kind, name): (&str, &str),
+    kind: &str,
+    name: &str,
 ) -> Result<Option<Bytes>, SubmitError> {
     Ok(snapshot.get(&note_key(kind, name)).await?)
 }
@@ -85,7 +86,8 @@ impl Runtime {
     /// Returns [`SubmitError`] if the commit fails or `change` returns an error.
     pub async fn change_note(
         &self,
-        (kind, name): (&str, &str),
+        kind: &str,
+        name: &str,
         change: &Change<'_>,
     ) -> Result<(), SubmitError> {
         for _ in 0..ATTEMPTS_MAX {

@@ -21,7 +21,8 @@ const ATTEMPTS_MAX: usize = 8;
 pub async fn shared(
     runtime: &Runtime,
     rng: &dyn Rng,
-    (tenant, used_for): (&TenantId, &str),
+    tenant: &TenantId,
+    used_for: &str,
 ) -> Result<[u8; SECRET_BYTES], SubmitError> {
     get_or_create_secret(
         runtime,

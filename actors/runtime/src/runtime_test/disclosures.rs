@@ -29,8 +29,11 @@ async fn a_large_disclosure_is_compact_and_in_the_trail_of_its_patients_only() {
     }
     assert_eq!(listed, all.len() + 4);
     assert!(bytes < 6 * all.len(), "{bytes}");
-    let tenant = (all[0].tenant().as_str(), usize::MAX);
-    assert!(trail::visit_index(&*snapshot, tenant, |_, _| rows += 1).await.unwrap());
+    assert!(
+        trail::visit_index(&*snapshot, all[0].tenant().as_str(), usize::MAX, |_, _| rows += 1)
+            .await
+            .unwrap()
+    );
     assert_eq!(rows, 4, "only the small sets have a row per patient");
 
     for (one, count) in [(&all[0], 2), (&all[1], 3), (&all[29_999], 1), (&patient("other"), 0)] {

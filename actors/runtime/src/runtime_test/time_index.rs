@@ -73,10 +73,12 @@ async fn all(snapshot: &dyn Snapshot, patient: &EntityId) -> Vec<Position> {
 async fn walk(
     snapshot: &dyn Snapshot,
     patient: &EntityId,
-    from: (Direction, Position),
+    direction: Direction,
+    from: Position,
     count: usize,
 ) -> (Vec<Position>, usize) {
-    let mut moments = TimeIndexCursor::<Patient>::new(patient.clone(), from, count.min(50));
+    let mut moments =
+        TimeIndexCursor::<Patient>::new(patient.clone(), direction, from, count.min(50));
     let mut found = Vec::new();
     while found.len() < count
         && let Some(moment) = moments.next(snapshot).await.unwrap()
@@ -96,12 +98,18 @@ async fn check(runtime: &Runtime, patient: &EntityId, name: &str) {
     let ends = [(Timestamp::MIN, 0), (Timestamp::MAX, u64::MAX)];
     for from in drawn.chain(ends).chain([all[0], all[all.len() - 1]]) {
         let forth: Vec<Position> = all.iter().copied().filter(|place| *place >= from).collect();
-        let way = (Direction::Forth, from);
-        assert_eq!(walk(&*snapshot, patient, way, usize::MAX).await.0, forth, "{name} {from:?}");
+        assert_eq!(
+            walk(&*snapshot, patient, Direction::Forth, from, usize::MAX).await.0,
+            forth,
+            "{name} {from:?}"
+        );
         let back: Vec<Position> =
             all.iter().rev().copied().filter(|place| *place <= from).collect();
-        let way = (Direction::Back, from);
-        assert_eq!(walk(&*snapshot, patient, way, usize::MAX).await.0, back, "{name} {from:?}");
+        assert_eq!(
+            walk(&*snapshot, patient, Direction::Back, from, usize::MAX).await.0,
+            back,
+            "{name} {from:?}"
+        );
     }
 }
 
@@ -151,8 +159,8 @@ async fn page_cost_ignores_history_length_and_ordered_data_needs_few_rows() {
                 record(&runtime, &p, number, at(number)).await;
             }
             let snapshot = runtime.snapshot().await.unwrap();
-            let newest = (Direction::Back, (Timestamp::MAX, u64::MAX));
-            let (page, rows) = walk(&*snapshot, &p, newest, 20).await;
+            let (page, rows) =
+                walk(&*snapshot, &p, Direction::Back, (Timestamp::MAX, u64::MAX), 20).await;
             assert_eq!(page.len(), 20);
             read.push(rows);
             let rows = moment_rows(&runtime, &p).await.len();

@@ -89,7 +89,7 @@ async fn random(subject: &dyn Subject) -> Outcome {
         let chosen = draw.below(held.len());
         let pair = &held[chosen];
         if draw.below(2) == 0 {
-            commit_both(&mut draw, step, pair, (&tested, &model)).await?;
+            commit_both(&mut draw, step, pair, &tested, &model).await?;
         } else {
             read_both(&mut draw, step, pair).await?;
         }
@@ -101,7 +101,8 @@ async fn commit_both(
     draw: &mut Draw,
     step: usize,
     pair: &Pair,
-    stores: (&Arc<dyn Store>, &Arc<dyn Store>),
+    store: &Arc<dyn Store>,
+    model: &Arc<dyn Store>,
 ) -> Outcome {
     let mutations = (0..draw.below(4)).map(|_| draw.mutation(step)).collect();
     let read_conflicts = (0..draw.below(3)).map(|_| draw.range()).collect();
@@ -110,8 +111,8 @@ async fn commit_both(
     let request =
         CommitRequest { read_version, read_conflicts, write_conflicts, mutations, lane: None };
     let expected = CommitRequest { read_version: pair.1.version(), ..request.clone() };
-    let expected = stores.1.commit(expected).await.map(|_| ());
-    let found = stores.0.commit(request).await.map(|_| ());
+    let expected = model.commit(expected).await.map(|_| ());
+    let found = store.commit(request).await.map(|_| ());
     equal(&format!("commit of step {step}"), &found, &expected)
 }
 

@@ -170,14 +170,14 @@ mod tests {
         diffy::create_patch(SOURCE, &planted).to_string()
     }
 
-    fn count_in(source: &str, patch: &str, (file, catalogue): (&str, &str)) -> usize {
+    fn count_in(source: &str, patch: &str, file: &str, catalogue: &str) -> usize {
         let patch_file = format!("{}a/src/b.rs.patch", planted::PATCHES);
         let files = [("a/src/b.rs", source), (&*patch_file, patch), (file, catalogue)];
         check(&Repository::in_memory(&files)).len()
     }
 
     fn count(times: usize, catalogue: &str) -> usize {
-        count_in(SOURCE, &patch(times), ("sim/runner/mutations/02-log.toml", catalogue))
+        count_in(SOURCE, &patch(times), "sim/runner/mutations/02-log.toml", catalogue)
     }
 
     #[test]
@@ -196,18 +196,21 @@ mod tests {
 
     #[test]
     fn stale_patch_and_bug_in_the_source_are_caught() {
-        let none = ("sim/runner/mutations/02-log.toml", "");
         let changed = SOURCE.replace("g(", "h(");
-        assert_eq!(count_in(&changed, &patch(1), none), 1);
+        assert_eq!(count_in(&changed, &patch(1), "sim/runner/mutations/02-log.toml", ""), 1);
         let with_bug = format!("{SOURCE}fn h() -> bool {{ schema_env::planted!(\"two\") }}\n");
-        assert_eq!(count_in(&with_bug, &patch(0), none), 2, "and no entry for it");
+        assert_eq!(
+            count_in(&with_bug, &patch(0), "sim/runner/mutations/02-log.toml", ""),
+            2,
+            "and no entry for it"
+        );
     }
 
     #[test]
     fn one_area_is_held_out() {
         let unseen = |held_out| entry("one", held_out).replace("\"log\"", "\"unseen\"");
         let faults = |catalogue: String| {
-            count_in(SOURCE, &patch(1), ("sim/runner/mutations/17-unseen.toml", &catalogue))
+            count_in(SOURCE, &patch(1), "sim/runner/mutations/17-unseen.toml", &catalogue)
         };
         assert_eq!((faults(unseen(true)), faults(unseen(false))), (0, 1));
     }

@@ -150,11 +150,11 @@ impl Corrector<'_> {
     /// deny reading. The patient entity checks the permission again during the commit.
     fn check_access(&self, record: &Record) -> Result<(), ApiError> {
         let (runtime, requester) = (&self.gateway.runtime, self.caller.access_request());
-        let (subject, operation) = ((&record.entity, &record.state), self.operation());
-        if !self.gateway.is_allowed(self.caller, AuditAction::Execute, (subject.0, &operation)) {
+        let operation = self.operation();
+        if !self.gateway.is_allowed(self.caller, AuditAction::Execute, &record.entity, &operation) {
             return Err(ApiError::new(ErrorCode::AccessDenied, "no policy allows corrections"));
         }
-        if !runtime.may_read::<Patient>(requester, subject, "show") {
+        if !runtime.may_read::<Patient>(requester, &record.entity, &record.state, "show") {
             let (code, reason) = Patient::UNKNOWN;
             return Err(ApiError::new(code, reason));
         }
@@ -164,9 +164,11 @@ impl Corrector<'_> {
     /// Evaluates a command without committing it, and rejects items that the caller may not see.
     fn validate(&self, part: &Prepared) -> Result<Applied, ApiError> {
         let Prepared { record, command, .. } = part;
-        let subject = (&record.entity, &record.state);
-        let labels =
-            self.gateway.runtime.withheld_labels::<Patient>(self.caller.access_request(), subject);
+        let labels = self.gateway.runtime.withheld_labels::<Patient>(
+            self.caller.access_request(),
+            &record.entity,
+            &record.state,
+        );
         let withheld = Withheld::of(&record.state, &labels);
         let is_partial = command.identity.is_some() && !withheld.is_empty();
         if is_partial || command.correction.items.iter().any(|item| withheld.hides(&item.key)) {
@@ -293,8 +295,7 @@ impl Corrector<'_> {
     async fn audit_read(&self, parts: &[Applied], suffix: &str) -> Result<(), SubmitError> {
         let operation = format!("{} {suffix}", self.operation());
         for part in parts {
-            audit_read_access(self.gateway, self.caller, (part.patient.clone(), &operation))
-                .await?;
+            audit_read_access(self.gateway, self.caller, part.patient.clone(), &operation).await?;
         }
         Ok(())
     }

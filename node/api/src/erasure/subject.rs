@@ -76,8 +76,8 @@ async fn in_references(
     let mut mentions = Vec::new();
     for id in referenced_ids(text) {
         mentions.push(match resolve_patient_name(gateway, snapshot, id).await? {
-            NameMatch::Somebody(patient) => Some(patient),
-            NameMatch::Nobody(_) | NameMatch::Several(_) => None,
+            NameMatch::Found(patient) => Some(patient),
+            NameMatch::NotFound(_) | NameMatch::Several(_) => None,
         });
     }
     Ok(mentions)

@@ -47,7 +47,7 @@ pub(super) fn suggest(
     loop {
         let problems = problems(&value, target);
         let Some(first) = problems.first() else { return combine_fixes(fixes) };
-        let fix = fix(&value, first, (target, zone))?;
+        let fix = fix(&value, first, target, zone)?;
         set(&mut value, &fix.2).ok()?;
         // If the same edit is needed twice, the repair would never terminate.
         if fixes.len() >= EDITS_MAX || fixes.iter().any(|(_, _, edit)| *edit == fix.2) {
@@ -112,9 +112,9 @@ fn fix_text(text: &str) -> Option<Fix> {
 fn fix(
     value: &Value,
     problem: &FhirError,
-    with: (&RequestTarget, Option<SourceZone>),
+    target: &RequestTarget,
+    zone: Option<SourceZone>,
 ) -> Option<Fix> {
-    let (target, zone) = with;
     let found = find(value, &problem.path);
     let text = found.and_then(Value::as_str);
     let name = problem.path.rsplit('.').next().unwrap_or_default();

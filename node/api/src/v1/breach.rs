@@ -107,8 +107,8 @@ async fn breach_list(app: &App, head: &RequestHead, name: &str) -> ApiResult<Tou
     taken?;
     let indexed = std::mem::take(&mut list.indexed);
     if !indexed.is_empty() {
-        let rows = (gateway.tenant.as_str(), REPORT_RECORDS_MAX);
-        let visited = trail::visit_index(&snapshot, rows, |key, place| {
+        let tenant = gateway.tenant.as_str();
+        let visited = trail::visit_index(&snapshot, tenant, REPORT_RECORDS_MAX, |key, place| {
             if let Some(at) = indexed.get(&place) {
                 list.add(key, *at);
             }

@@ -84,7 +84,7 @@ async fn set(
     let gateway = &app.gateway;
     let entity = gateway.facility(facility);
     check_purpose(app, head, entity.clone(), OPERATION).await?;
-    if !gateway.is_allowed(&head.caller, AuditAction::Execute, (&entity, OPERATION)) {
+    if !gateway.is_allowed(&head.caller, AuditAction::Execute, &entity, OPERATION) {
         let denied = ApiError::new(ErrorCode::AccessDenied, "no policy allows this operation");
         return Err(audit_denial(app, head, entity, OPERATION, denied).await);
     }
@@ -106,8 +106,14 @@ async fn set(
         return Err(ApiError::new(ErrorCode::EntityLimit, reason));
     }
     let row = call_lists::row(&gateway.tenant, facility, &ward, &list);
-    let what = (AuditAction::Execute, OPERATION, AuditOutcome::Done);
-    let draft = gateway.draft(&head.caller, &posted.origin, entity, what);
+    let draft = gateway.draft(
+        &head.caller,
+        &posted.origin,
+        entity,
+        AuditAction::Execute,
+        OPERATION,
+        AuditOutcome::Done,
+    );
     gateway.runtime.record(draft, vec![row]).await?;
     load_call_lists(app, facility).await
 }

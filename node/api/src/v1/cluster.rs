@@ -96,7 +96,7 @@ async fn shards(app: &App) -> Result<Vec<Value>, ApiError> {
         let stored = row.map(|row| json!({ "epoch": row.epoch.0, "owner": row.owner }));
         map.insert("stored".to_owned(), stored.unwrap_or_default());
     }
-    load::add_to_shards(&mut planned, &cluster.nodes(), &cluster.told().await);
+    load::add_to_shards(&mut planned, &cluster.nodes(), &cluster.node_reports().await);
     step_requests::add_to_moving(app, &mut planned).await?;
     Ok(planned)
 }
@@ -121,7 +121,7 @@ async fn nodes(app: &App) -> Vec<Value> {
         return vec![own];
     };
     let mut nodes = cluster.nodes();
-    load::add_to_nodes(&mut nodes, &cluster.told().await);
+    load::add_to_nodes(&mut nodes, &cluster.node_reports().await);
     // Ignore nodes that have left the cluster, because one of them may have had the same name as
     // this node.
     let is_own = |node: &&mut Value| node["node"] == app.status.node[..] && node["state"] != "left";

@@ -82,7 +82,7 @@ async fn trail(
 ) -> Result<(Vec<TrailEntry>, Option<Tag>), ApiError> {
     let (gateway, caller) = (&app.gateway, &head.caller);
     let log = gateway.facility("audit");
-    let reads_log = gateway.is_allowed(caller, AuditAction::Read, (&log, OPERATION));
+    let reads_log = gateway.is_allowed(caller, AuditAction::Read, &log, OPERATION);
     let is_for_patient = caller.purpose == "PATRQT";
     if !reads_log && !is_for_patient {
         return Ok((Vec::new(), Some(OMITTED)));

@@ -238,7 +238,7 @@ pub(super) async fn named_record(
     operation: &str,
 ) -> Result<(PatientState, Permit), ApiError> {
     let patient = patient_lookup::patient(app, head, name, operation).await?;
-    let mut disclosure = Disclosure::new(&app.gateway, &head.caller, (patient.clone(), operation));
+    let mut disclosure = Disclosure::new(&app.gateway, &head.caller, patient.clone(), operation);
     let Some(record) = load_if_readable(app, &disclosure, &patient).await? else {
         let error = ApiError::new(ErrorCode::PatientUnknown, "there is no such patient");
         return Err(audit_denial(app, head, patient, operation, error).await);

@@ -143,7 +143,7 @@ async fn check_write(
     operation: &str,
 ) -> Result<(), ApiError> {
     let (gateway, caller) = (&app.gateway, &head.caller);
-    let is_allowed = gateway.is_allowed(caller, action, (device, operation));
+    let is_allowed = gateway.is_allowed(caller, action, device, operation);
     check_purpose_and(is_allowed, gateway, caller, device.clone(), operation).await
 }
 

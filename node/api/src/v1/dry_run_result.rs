@@ -27,7 +27,8 @@ pub(super) async fn hl7_dry_run_to_api(
     head: &RequestHead,
     dry_run: &message::MessageDryRun,
 ) -> ApiResult<Rehearsal> {
-    let message::MessageDryRun { header, failure, warnings, suspects, acts } = dry_run;
+    let message::MessageDryRun { header, failure, warnings, possible_duplicates, commands } =
+        dry_run;
     let source = header.as_ref().map(|header| header.source.clone());
     let source = source.unwrap_or_else(|| SourceId::new("unknown"));
     let pair = |(one, other): &(EntityId, EntityId)| (one.key().to_owned(), other.key().to_owned());
@@ -37,11 +38,11 @@ pub(super) async fn hl7_dry_run_to_api(
             control_id: header.control_id.clone(),
             sent_at: header.sent_at.map(instant),
         }),
-        would_be_taken: failure.is_none() && acts.iter().all(|act| act.events.is_ok()),
+        would_be_taken: failure.is_none() && commands.iter().all(|command| command.events.is_ok()),
         refused: failure.as_ref().map(failure_to_api),
         warnings: warnings.iter().map(warning).collect(),
-        perhaps_one_person: suspects.iter().map(pair).collect(),
-        ..dry_run_commands_to_api(app, head, &source, acts).await?
+        perhaps_one_person: possible_duplicates.iter().map(pair).collect(),
+        ..dry_run_commands_to_api(app, head, &source, commands).await?
     })
 }
 

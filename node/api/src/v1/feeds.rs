@@ -30,7 +30,7 @@ async fn report(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<Fee
     head.only(&[])?;
     let (gateway, caller) = (&app.gateway, &head.caller);
     let entity = gateway.directory("Bundle");
-    let may = gateway.is_allowed(caller, AuditAction::Create, (&entity, OPERATION));
+    let may = gateway.is_allowed(caller, AuditAction::Create, &entity, OPERATION);
     check_purpose_and(may, gateway, caller, entity.clone(), OPERATION).await?;
     let report: FeedReport = serde_json::from_value(read_write_body(app, head, body).await?.body)
         .map_err(|_| {

@@ -71,7 +71,7 @@ pub(super) fn may_read_for_purpose(
     desk: &str,
 ) -> bool {
     let caller = Caller { purpose: purpose.to_owned(), ..caller.clone() };
-    if gateway.is_allowed(&caller, AuditAction::Read, (&gateway.facility(desk), desk)) {
+    if gateway.is_allowed(&caller, AuditAction::Read, &gateway.facility(desk), desk) {
         return true;
     }
     // Staff of a facility may query the patients in that facility.
@@ -96,8 +96,12 @@ fn purposes(app: &App, head: &RequestHead) -> ApiResult<api::MyPurposes> {
         let allowed =
             desks().filter(|desk| may_read_for_purpose(&app.gateway, &head.caller, purpose, desk));
         let caller = Caller { purpose: purpose.to_owned(), ..head.caller.clone() };
-        let query = (&app.gateway.facility("query"), "query");
-        let may_see_all = app.gateway.is_allowed(&caller, AuditAction::Read, query);
+        let may_see_all = app.gateway.is_allowed(
+            &caller,
+            AuditAction::Read,
+            &app.gateway.facility("query"),
+            "query",
+        );
         let desks = allowed.chain(may_see_all.then_some(HISTORY)).map(str::to_owned).collect();
         api::MyPurpose { purpose: purpose.to_owned(), desks }
     };

@@ -46,9 +46,9 @@ async fn list(app: &App, head: &RequestHead) -> ApiResult<PatientList> {
     let limit = head.limit(100, PAGE_ITEMS_MAX)?;
     let mut after = decode_page_token(app, head).await?.map(Bytes::from);
     let gateway = &app.gateway;
-    let desk = (gateway.facility("patients"), "list-patients");
-    check_purpose(app, head, desk.0.clone(), desk.1).await?;
-    let mut disclosure = Disclosure::new(gateway, &head.caller, desk);
+    let desk = gateway.facility("patients");
+    check_purpose(app, head, desk.clone(), "list-patients").await?;
+    let mut disclosure = Disclosure::new(gateway, &head.caller, desk, "list-patients");
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let (mut patients, mut looked_at) = (Vec::new(), 0);
     loop {

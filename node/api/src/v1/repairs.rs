@@ -13,7 +13,7 @@ use node_fhir::write::dry_run_write as dry_run_fhir;
 use node_gateway::error::ApiError;
 use node_gateway::limits::PAGE_ITEMS_MAX;
 use node_gateway::quarantine::{self, belongs_to_tenant};
-use node_hl7::message::dry_run::rehearse;
+use node_hl7::message::dry_run::dry_run_hl7;
 use node_repository::rejection::{CHANNEL, RequestTarget};
 use node_rest::access::{admit, audit_as, check_purpose, read_write_body};
 use node_rest::app::{App, AppState};
@@ -68,7 +68,7 @@ async fn dry_run_repair(
     let raw = load_item_content(app, &record).await?;
     let bytes = build_repaired_content(app, &record, &raw, &wanted).await?.unwrap_or(raw);
     if record.channel != CHANNEL {
-        let dry_run = rehearse(&app.gateway, &head.caller, &bytes, None).await;
+        let dry_run = dry_run_hl7(&app.gateway, &head.caller, &bytes, None).await;
         return hl7_dry_run_to_api(app, head, &dry_run).await;
     }
     let target = RequestTarget::of(&record.content_type);

@@ -16,7 +16,7 @@ use node_gateway::identity::{
 };
 use node_gateway::json::instant;
 use node_gateway::traffic::SourceTraffic;
-use node_hl7::message::dry_run::rehearse;
+use node_hl7::message::dry_run::dry_run_hl7;
 use node_repository::rejection::RequestTarget;
 use node_rest::access::{admit, check_purpose, page_of, read_write_body};
 use node_rest::app::{App, AppState};
@@ -225,8 +225,14 @@ async fn write(
     rows: Vec<Mutation>,
 ) -> Result<(), ApiError> {
     let gateway = &app.gateway;
-    let what = (AuditAction::Execute, operation, AuditOutcome::Done);
-    let draft = gateway.draft(&head.caller, &origin, gateway.facility(SOURCES_AUDIT_KEY), what);
+    let draft = gateway.draft(
+        &head.caller,
+        &origin,
+        gateway.facility(SOURCES_AUDIT_KEY),
+        AuditAction::Execute,
+        operation,
+        AuditOutcome::Done,
+    );
     gateway.runtime.record(draft, rows).await?;
     identity::forget_knowledge(gateway);
     Ok(())
@@ -288,7 +294,7 @@ async fn dry_run_message(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiR
         let acts = dry_run_fhir(app, &sent, &base_url).await;
         return fhir_dry_run_to_api(app, head, &source, acts).await;
     }
-    let dry_run = rehearse(&app.gateway, &head.caller, &received.bytes, profile).await;
+    let dry_run = dry_run_hl7(&app.gateway, &head.caller, &received.bytes, profile).await;
     hl7_dry_run_to_api(app, head, &dry_run).await
 }
 

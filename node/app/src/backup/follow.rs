@@ -18,7 +18,7 @@ use crate::offline::OfflineDirectory;
 /// # Errors
 /// Returns [`NodeError::Disk`] if the manifest cannot be read.
 pub fn is_backup_complete(directory: &OfflineDirectory, backup: &Path) -> Result<bool, NodeError> {
-    Ok(read_file(&*directory.means.0, &backup.join(CONTENTS))?.is_some())
+    Ok(read_file(&*directory.disk, &backup.join(CONTENTS))?.is_some())
 }
 
 /// Opens the follower that copies the store's log into a backup. For a new backup, poll it once
@@ -28,7 +28,7 @@ pub fn is_backup_complete(directory: &OfflineDirectory, backup: &Path) -> Result
 /// Returns a [`NodeError`] if there is no store, the backup directory has other content, or another
 /// follower is using it.
 pub fn follow_log(directory: &OfflineDirectory, backup: &Path) -> Result<Follower, NodeError> {
-    let disk = &directory.means.0;
+    let disk = &directory.disk;
     let folder = DirectoryKind::of(&**disk, &directory.data)?;
     if !folder.has_store() {
         return Err(NodeError::NoStore { folder });
@@ -67,7 +67,7 @@ impl FollowedKeys {
         directory: &OfflineDirectory,
         to: &Path,
     ) -> Result<(), NodeError> {
-        let keyring = read_file(&*directory.means.0, &directory.data.join(KEYRING_FILE))?;
+        let keyring = read_file(&*directory.disk, &directory.data.join(KEYRING_FILE))?;
         let is_known = |keyring: &Vec<u8>| self.known.as_ref().is_some_and(|it| it.0 == *keyring);
         let Some(keyring) = keyring.filter(|keyring| !is_known(keyring)) else { return Ok(()) };
         let generation = keyring_generation(&keyring, &*directory.root_key.0).await?;

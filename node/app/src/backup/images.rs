@@ -35,7 +35,7 @@ impl ImageLocation {
         directory: &OfflineDirectory,
     ) -> Result<Option<Arc<dyn Objects>>, NodeError> {
         let recorded = match self {
-            Self::Default => recorded_location(&*directory.means.0, &directory.data)?,
+            Self::Default => recorded_location(&*directory.disk, &directory.data)?,
             Self::Folder(_) | Self::Bucket(_) | Self::Excluded => None,
         };
         match recorded {
@@ -60,7 +60,7 @@ impl ImageLocation {
 }
 
 fn folder(directory: &OfflineDirectory, path: &Path) -> Arc<dyn Objects> {
-    Arc::new(Folder::new(Arc::clone(&directory.means.0), path, Offload::Pool))
+    Arc::new(Folder::new(Arc::clone(&directory.disk), path, Offload::Pool))
 }
 
 /// Returns the image directory inside a backup or a data directory.

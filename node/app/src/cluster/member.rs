@@ -289,7 +289,8 @@ async fn control_plane(
     identity: &Identity,
 ) -> Result<ControlPlane<ControlMachine>, ClusterError> {
     let failed = |reason: String| ClusterError::ControlPlane { reason };
-    let secured = SecuredConfig::new(config.security.clone(), environment.clock_and_network());
+    let (clock, network) = environment.clock_and_network();
+    let secured = SecuredConfig::new(config.security.clone(), clock, network);
     let transport = RaftTransport::bind(identity.node(), config.raft, secured)
         .await
         .map_err(|error| ClusterError::Peers { reason: format!("{}: {error}", config.raft) })?;

@@ -213,7 +213,7 @@ impl ClusterOperations for Operations {
         self.control.plane.read(story)
     }
 
-    fn told(&self) -> BoxFuture<'_, BTreeMap<u64, NodeReport>> {
+    fn node_reports(&self) -> BoxFuture<'_, BTreeMap<u64, NodeReport>> {
         Box::pin(async move {
             let reports = self.neighbours.current_reports().await;
             let leader = reports.values().find(|report| !report.matched.is_empty());

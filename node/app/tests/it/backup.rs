@@ -9,7 +9,7 @@ use actors_store::MemoryStore;
 use node_app::backup::{back_up, copy_keys, replace_keys, restore};
 use node_app::cluster::{ClusterConfig, Membership};
 use node_app::offline::{self, OfflineDirectory};
-use node_app::sealing::{GivenRoot, RENEW_FILE, ROOT_KEY_FILE};
+use node_app::sealing::{RENEW_FILE, ROOT_KEY_FILE};
 use node_app::{
     DirectoryKind, GivenStore, Node, NodeConfig, NodeError, StoreConfig, assemble, enrol,
 };
@@ -37,7 +37,9 @@ async fn observations(node: &Node, patient: &str) -> Option<u64> {
 
 fn directory(world: &World, data: &str) -> OfflineDirectory {
     let root_key = world.root_key();
-    OfflineDirectory { means: world.means(), data: data.into(), root_key, keyring: None }
+    let environment = world.environment();
+    let (disk, rng) = (environment.disk, environment.rng);
+    OfflineDirectory { disk, rng, data: data.into(), root_key, keyring: None }
 }
 
 /// Starts a node on a restored directory.
@@ -76,7 +78,7 @@ async fn backup_with_a_missing_root_key_fails_and_creates_no_key() {
     let node = world.start().await.unwrap();
     take(&node, "1", "A1").await;
     let missing = Path::new("/elsewhere/root.key");
-    let root_key = GivenRoot::file(&world.means(), missing);
+    let root_key = world.root_key_at(missing);
     let directory = OfflineDirectory { root_key, ..directory(&world, DATA) };
     let refused = back_up(&directory, Path::new("/backup")).await.unwrap_err();
     assert_eq!(refused.code(), ErrorCode::KeysRefused);

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use actors_runtime::trail;
 use futures::future::BoxFuture;
 use node_app::cluster::{ClusterConfig, Join, JoinError, Membership};
-use node_app::sealing::GivenRoot;
 use node_app::{NodeConfig, NodeError, assemble};
 use node_gateway::cluster_operations::ClusterOperation;
 use node_hl7::message::Disposition;
@@ -175,7 +174,7 @@ async fn node_rejected_by_its_store_registers_no_name() {
     world.start().await.unwrap().stop().await;
     let membership = Membership::Join(Arc::clone(&asked) as Arc<dyn Join>);
     let cluster = Some(ClusterConfig::new(membership, free_address(), free_address()));
-    let root_key = Some(GivenRoot::file(&world.means(), "/missing.key".as_ref()));
+    let root_key = Some(world.root_key_at("/missing.key".as_ref()));
     let config = NodeConfig { cluster, root_key, ..NodeConfig::new(DATA) };
     let refused = assemble(world.environment(), config).await.err().unwrap();
     assert_eq!(refused.code(), ErrorCode::KeysRefused);

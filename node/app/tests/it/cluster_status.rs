@@ -9,9 +9,9 @@ use serde_json::Value;
 use crate::cluster::{send_all, still};
 use crate::cluster_world::{Cluster, until};
 
-fn told(cluster: &Cluster, at: usize) -> BTreeMap<u64, NodeReport> {
+fn node_reports(cluster: &Cluster, at: usize) -> BTreeMap<u64, NodeReport> {
     let node = cluster.node(at);
-    node.runtime().block_on(node.operations.told())
+    node.runtime().block_on(node.operations.node_reports())
 }
 
 fn control(cluster: &Cluster, at: usize) -> Value {
@@ -44,9 +44,9 @@ fn every_node_reports_all_loads_and_a_lost_node_is_unknown() {
     send_all(&cluster, PATIENTS, 1);
     for at in 0..3 {
         until("every node has seen every change", || {
-            changes(&told(&cluster, at)) >= u64::from(PATIENTS)
+            changes(&node_reports(&cluster, at)) >= u64::from(PATIENTS)
         });
-        let told = told(&cluster, at);
+        let told = node_reports(&cluster, at);
         // The number of loaded patients is a range, because a patient whose shard has moved is not
         // loaded again until it is needed.
         assert!((1..=u64::from(PATIENTS)).contains(&awake(&told)), "{told:?}");
@@ -61,8 +61,10 @@ fn every_node_reports_all_loads_and_a_lost_node_is_unknown() {
     for at in 0..2 {
         until("the node loss is reported", || events(&cluster, at).contains(&lost));
         until("its shards are elsewhere", || events(&cluster, at).contains(&moved));
-        until("the lost node's activity is unknown", || told(&cluster, at)[&3].pace.is_none());
-        let told = told(&cluster, at);
+        until("the lost node's activity is unknown", || {
+            node_reports(&cluster, at)[&3].pace.is_none()
+        });
+        let told = node_reports(&cluster, at);
         assert_eq!(told[&3].role, None);
         assert!(told[&1].pace.is_some() && told[&2].pace.is_some(), "{told:?}");
         let nodes = cluster.node(at).operations.nodes();
@@ -72,7 +74,7 @@ fn every_node_reports_all_loads_and_a_lost_node_is_unknown() {
     }
     cluster.run(2).unwrap();
     cluster.settle();
-    until("the restarted node responds", || told(&cluster, 0)[&3].pace.is_some());
+    until("the restarted node responds", || node_reports(&cluster, 0)[&3].pace.is_some());
     assert!(events(&cluster, 2).contains(&lost), "the node lists its own outage");
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use node_app::backup::back_up;
 use node_app::offline::OfflineDirectory;
-use node_app::sealing::{DiskAndRng, GivenRoot};
+use node_app::sealing::GivenRoot;
 use node_gateway::cluster_operations::ClusterOperation;
 use schema_env::real::{RealDisk, RealRng};
 use serde_json::Value;
@@ -92,11 +92,11 @@ fn cluster_is_formed_again_over_split_and_merged_shards_own_1_aud_1() {
 /// Checks that the store server can verify its backup, although it holds none of the keys that
 /// signed the audit heads.
 fn backup_verifies(cluster: &Cluster) {
-    let means: DiskAndRng = (Arc::new(RealDisk), Arc::new(RealRng));
+    let (disk, rng) = (Arc::new(RealDisk), Arc::new(RealRng));
     let data = cluster.store_folder().to_path_buf();
-    let root_key = GivenRoot::file(&means, &data.join("root.key"));
+    let root_key = GivenRoot::file(disk.clone(), rng.clone(), &data.join("root.key"));
     let (to, directory) =
-        (data.join("backup"), OfflineDirectory { means, data, root_key, keyring: None });
+        (data.join("backup"), OfflineDirectory { disk, rng, data, root_key, keyring: None });
     let made = cluster.node(0).runtime().block_on(back_up(&directory, &to)).unwrap();
     assert!(made.report.is_ok() && made.report.without_logs().is_none(), "{:?}", made.report);
     assert!(made.report.records() >= u64::from(PATIENTS) * 4);

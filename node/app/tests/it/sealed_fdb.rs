@@ -7,7 +7,7 @@ use std::sync::Arc;
 use actors_patient::command::{Command, Reply};
 use actors_runtime::trail;
 use actors_store::Store;
-use node_app::sealing::{DiskAndRng, GivenRoot, OpenedStore, open_shared};
+use node_app::sealing::{GivenRoot, OpenedStore, open_shared};
 use node_app::{GivenStore, Node, NodeConfig, NodeError, StoreConfig, assemble};
 use node_hl7::message::{self, Disposition};
 use node_store_fdb::model::{Cluster, ScriptedOutcome};
@@ -33,8 +33,8 @@ impl Common {
     }
 
     fn root(&self, name: &str) -> GivenRoot {
-        let means: DiskAndRng = (self.disk.clone(), Arc::new(SeededRng::new(name.len() as u64)));
-        GivenRoot::file(&means, Path::new(name))
+        let rng = Arc::new(SeededRng::new(name.len() as u64));
+        GivenRoot::file(self.disk.clone(), rng, Path::new(name))
     }
 
     /// Opens the store in the cluster as a node does.

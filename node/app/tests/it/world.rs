@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use node_app::config::lake::LakeConfig;
 use node_app::offline::{self, OfflineDirectory, OfflineReport};
-use node_app::sealing::{DiskAndRng, GivenRoot, ROOT_KEY_FILE};
+use node_app::sealing::{GivenRoot, ROOT_KEY_FILE};
 use node_app::{Environment, Node, NodeConfig, NodeError, assemble};
 use node_gateway::context::Caller;
 use node_store_embedded::Execution;
@@ -38,13 +38,13 @@ impl World {
         }
     }
 
-    pub(crate) fn means(&self) -> DiskAndRng {
+    pub(crate) fn root_key_at(&self, path: &Path) -> GivenRoot {
         let Environment { disk, rng, .. } = self.environment();
-        (disk, rng)
+        GivenRoot::file(disk, rng, path)
     }
 
     pub(crate) fn root_key(&self) -> GivenRoot {
-        GivenRoot::file(&self.means(), &Path::new(DATA).join(ROOT_KEY_FILE))
+        self.root_key_at(&Path::new(DATA).join(ROOT_KEY_FILE))
     }
 
     pub(crate) async fn start(&self) -> Result<Node, NodeError> {
@@ -62,9 +62,9 @@ impl World {
 
     /// Runs an offline check of the disk.
     pub(crate) async fn check(&self) -> Result<OfflineReport, NodeError> {
-        let (means, root_key) = (self.means(), self.root_key());
-        offline::check(&OfflineDirectory { means, data: DATA.into(), root_key, keyring: None })
-            .await
+        let Environment { disk, rng, .. } = self.environment();
+        let (data, root_key) = (DATA.into(), self.root_key());
+        offline::check(&OfflineDirectory { disk, rng, data, root_key, keyring: None }).await
     }
 
     /// Returns another environment with a copy of the disk.

@@ -154,7 +154,8 @@ impl Security {
     pub fn log_in_at_provider(
         &self,
         provider: &Provider,
-        (id_token, access_token): (&str, &str),
+        id_token: &str,
+        access_token: &str,
         nonce: &str,
     ) -> Result<IssuedToken, Refusal> {
         let now = self.now();
@@ -186,7 +187,7 @@ impl Security {
         fhir_user: Option<String>,
         now: u64,
     ) -> Result<IssuedToken, Refusal> {
-        let claims = self.new_session(name, grant, (now, SESSION_SECONDS_MAX));
+        let claims = self.new_session(name, grant, now, SESSION_SECONDS_MAX);
         self.sign(SessionClaims { fhir_user, ..claims }, now)
     }
 }

@@ -64,7 +64,7 @@ pub(super) async fn write(
     let writing = tokio::task::spawn_blocking(move || {
         let end = Timestamp::from_unix_micros(i64::from(FIRST_DAY) * MICROS_PER_DAY)
             .plus_micros(31 * MICROS_PER_DAY);
-        let mut lake = Lake::open(files, tables::all(), (&*environment.rng, end), HISTORY_HOURS)?;
+        let mut lake = Lake::open(files, tables::all(), &*environment.rng, end, HISTORY_HOURS)?;
         let mut month = Month { draws: Draws::new(seed, 0), count, made: 0 };
         let mut number = 0;
         while let Some(rows) = month.next_rows() {

@@ -346,7 +346,7 @@ async fn export_log(directory: &OfflineDirectory, screen: &Screen) -> Result<(),
     offline::export_log(directory, count).await?;
     // A cluster node stores its key in the data directory, but a directory that was moved may lack
     // it.
-    let key = offline::public_key(&*directory.means.0, &directory.data)
+    let key = offline::public_key(&*directory.disk, &directory.data)
         .unwrap_or_else(|_| "not available".to_owned());
     screen.note(format!("{lines} lines; public key of the node: {key}"));
     screen.result(&json!({ "lines": lines, "public_key": key }));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use node_app::layout::STORE_FOLDER;
 use node_app::offline::OfflineDirectory;
-use node_app::sealing::{DiskAndRng, GivenRoot, RENEW_FILE, ROOT_KEY_FILE};
+use node_app::sealing::{GivenRoot, RENEW_FILE, ROOT_KEY_FILE};
 use serde_json::json;
 
 use crate::client::vault::TransitKey;
@@ -42,8 +42,10 @@ impl RootKeyArguments {
     /// Fails if a key service is specified with an invalid URL or without a readable token.
     pub fn new_directory(&self, data: &Path) -> Result<OfflineDirectory, Failure> {
         let root_key = self.root(data)?;
+        let real = environment::real();
         Ok(OfflineDirectory {
-            means: real_disk_and_rng(),
+            disk: real.disk,
+            rng: real.rng,
             data: data.to_path_buf(),
             root_key,
             keyring: None,
@@ -63,10 +65,9 @@ impl RootKeyArguments {
     }
 }
 
-/// Returns the real disk and random number generator.
-pub fn real_disk_and_rng() -> DiskAndRng {
+fn file_root(path: &Path) -> GivenRoot {
     let real = environment::real();
-    (real.disk, real.rng)
+    GivenRoot::file(real.disk, real.rng, path)
 }
 
 /// Returns the specified root key, or else the one in the data directory.
@@ -85,8 +86,8 @@ pub fn root(named: Option<&str>, token: Option<&Path>, data: &Path) -> Result<Gi
             })?;
             Ok(GivenRoot(Arc::new(TransitKey::new(url, &text)?)))
         }
-        Some(path) => Ok(GivenRoot::file(&real_disk_and_rng(), Path::new(path))),
-        None => Ok(GivenRoot::file(&real_disk_and_rng(), &data.join(ROOT_KEY_FILE))),
+        Some(path) => Ok(file_root(Path::new(path))),
+        None => Ok(file_root(&data.join(ROOT_KEY_FILE))),
     }
 }
 

@@ -29,9 +29,9 @@ fn measured(value: Decimal) -> VecDeque<MeasuredValue> {
 }
 
 /// Returns the points that the model gives a value, given the other measures in `beside`.
-fn model(parameter: &str, value: (Measure, Decimal), beside: &[(Measure, i64)]) -> i32 {
+fn model(parameter: &str, measure: Measure, value: Decimal, beside: &[(Measure, i64)]) -> i32 {
     let beside = beside.iter().map(|(measure, level)| (*measure, measured((*level).into())));
-    let all: BTreeMap<_, _> = beside.chain([(value.0, measured(value.1))]).collect();
+    let all: BTreeMap<_, _> = beside.chain([(measure, measured(value))]).collect();
     let found = evaluate(ScoreModel::News2, &all, Timestamp::default(), &Person::default());
     let score = found.unwrap().to_score();
     score.parts.iter().find(|part| part.parameter == parameter).unwrap().points.unwrap()
@@ -51,7 +51,7 @@ fn chart_bands_give_the_same_points_as_the_model() {
             if is_charted {
                 let value = Decimal::new(tenths, 1);
                 let number: f64 = value.to_string().parse().unwrap();
-                let points = model(sign.parameter, (*measure, value), &[]);
+                let points = model(sign.parameter, *measure, value, &[]);
                 assert_eq!(
                     drawn(sign.rows, sign.above, number),
                     points,
@@ -64,8 +64,8 @@ fn chart_bands_give_the_same_points_as_the_model() {
     for (flow, rows, above) in [(0, SCALE_2_ON_AIR, 0), (2, SCALE_2, 3)] {
         for percent in 60..=100_u8 {
             let beside = [(Measure::OxygenScale, 2), (Measure::OxygenFlow, flow)];
-            let value = (Measure::OxygenSaturation, percent.into());
-            let points = model("oxygen-saturation", value, &beside);
+            let points =
+                model("oxygen-saturation", Measure::OxygenSaturation, percent.into(), &beside);
             assert_eq!(drawn(rows, above, percent.into()), points, "{percent} % on {flow} L/min");
         }
     }

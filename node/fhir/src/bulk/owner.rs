@@ -113,7 +113,7 @@ impl Exporter {
                 }
                 let runtime = &self.gateway.runtime;
                 let requester = self.caller.access_request();
-                let labels = runtime.withheld_labels::<Patient>(requester, (owner, &state));
+                let labels = runtime.withheld_labels::<Patient>(requester, owner, &state);
                 withheld = Withheld::of(&state, &labels);
                 OwnerState::Patient(Box::new(state))
             }
@@ -238,13 +238,13 @@ impl OwnerReader {
         let operation = format!("fhir-search {of}");
         let is_allowed = match &self.state {
             OwnerState::Patient(state) => {
-                runtime.may_read::<Patient>(requester, (owner, state), &operation)
+                runtime.may_read::<Patient>(requester, owner, state, &operation)
             }
             OwnerState::Device(state) => {
-                runtime.may_read::<Device>(requester, (owner, state), &operation)
+                runtime.may_read::<Device>(requester, owner, state, &operation)
             }
             OwnerState::Facility(state) => {
-                runtime.may_read::<Facility>(requester, (owner, state), &operation)
+                runtime.may_read::<Facility>(requester, owner, state, &operation)
             }
         };
         self.allowed.insert(of.to_owned(), is_allowed);

@@ -161,9 +161,15 @@ async fn audit_exported_patients(
         let is_last = part + 1 == job.parts;
         while named.len() >= AUDITED_PATIENTS_MAX || (is_last && !named.is_empty()) {
             let rest = named.split_off(named.len().min(AUDITED_PATIENTS_MAX));
-            let what = (AuditAction::Read, operation.as_str(), AuditOutcome::Done);
             let place = gateway.directory("Patient");
-            let draft = gateway.draft(caller, &read_origin(gateway), place, what);
+            let draft = gateway.draft(
+                caller,
+                &read_origin(gateway),
+                place,
+                AuditAction::Read,
+                operation.as_str(),
+                AuditOutcome::Done,
+            );
             gateway.runtime.record_touching(draft, &named).await?;
             named = rest;
         }

@@ -87,7 +87,7 @@ pub async fn dry_run_file(
     mapping: Option<&str>,
 ) -> Result<IngestedFile, ApiError> {
     check(gateway, caller, file).await?;
-    audit_read_access(gateway, caller, (gateway.directory("Bundle"), "try-file")).await?;
+    audit_read_access(gateway, caller, gateway.directory("Bundle"), "try-file").await?;
     let mut ingested = IngestedFile::default();
     let mut budget = Budget::for_input(file.bytes.len());
     for part in read_file(gateway, file, mapping).await? {
@@ -199,7 +199,7 @@ async fn ingest_each_part(
         if let Some(error) = first {
             return Err(error);
         }
-        audit_read_access(gateway, caller, (gateway.directory("Bundle"), "file")).await?;
+        audit_read_access(gateway, caller, gateway.directory("Bundle"), "file").await?;
     }
     let arrival = Arrival { kind: file.format.as_str(), ..Arrival::default() };
     traffic::record_client_arrival(gateway, caller, file.source.as_str(), &arrival);
@@ -235,7 +235,7 @@ async fn ingest_device_messages(
 async fn check(gateway: &Gateway, caller: &Caller, file: &InputFile) -> Result<(), ApiError> {
     let operation = format!("file {}", file.format.as_str());
     let entity = gateway.directory("Bundle");
-    let may = gateway.is_allowed(caller, AuditAction::Create, (&entity, &operation));
+    let may = gateway.is_allowed(caller, AuditAction::Create, &entity, &operation);
     check_purpose_and(may, gateway, caller, entity, &operation).await
 }
 

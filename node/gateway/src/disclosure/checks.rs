@@ -27,7 +27,8 @@ impl Gateway {
         &self,
         caller: &Caller,
         action: AuditAction,
-        (entity, operation): (&EntityId, &str),
+        entity: &EntityId,
+        operation: &str,
     ) -> bool {
         let is_allowed =
             self.runtime.is_allowed(caller.access_request(), action, entity, operation);
@@ -54,9 +55,13 @@ impl Gateway {
         }
         let snapshot = self.runtime.snapshot().await?;
         let known = Box::pin(self.runtime.cached_state::<Patient>(&*snapshot, patient)).await?;
-        let record = (patient, &known.state);
         let is_own = grant.is_patient_of(patient, &Patient::facts(patient, &known.state))
-            && self.runtime.may_read::<Patient>(caller.access_request(), record, operation);
+            && self.runtime.may_read::<Patient>(
+                caller.access_request(),
+                patient,
+                &known.state,
+                operation,
+            );
         if is_own {
             caller.note(Receipt::note_allowed);
         }

@@ -50,7 +50,7 @@ pub async fn device(
     let past = state.past_associations.iter().map(|(patient, ..)| patient);
     let patients: BTreeSet<EntityId> = current.chain(past).cloned().collect();
     let access = QueryAccess::for_operation(gateway, caller, device.clone(), OPERATION, &[]);
-    let mut disclosure = Disclosure::new(gateway, caller, (device.clone(), OPERATION)).via(source);
+    let mut disclosure = Disclosure::new(gateway, caller, device.clone(), OPERATION).via(source);
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     for patient in &patients {
         let record = Box::pin(gateway.runtime.cached_state::<Patient>(&snapshot, patient)).await?;
@@ -89,7 +89,7 @@ pub async fn strip(
     let stretches = curves.iter().flat_map(|curve| &curve.stretches);
     let measured = stretches.flat_map(|stretch| patients_of(&state, stretch));
     let patients: BTreeSet<EntityId> = measured.chain(&current).cloned().collect();
-    let mut disclosure = Disclosure::new(gateway, caller, (device.clone(), STRIP));
+    let mut disclosure = Disclosure::new(gateway, caller, device.clone(), STRIP);
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let findings = ResourceKey { resource_type: "Observation".to_owned(), id: String::new() };
     for patient in patients {
@@ -100,8 +100,14 @@ pub async fn strip(
             Some(permit) => disclosure.add(&permit),
             None if current.as_ref() == Some(&patient) => {
                 let (action, code) = (AuditAction::Read, ErrorCode::AccessDenied);
-                let what = (action, STRIP, AuditOutcome::Denied(code));
-                let draft = gateway.draft(caller, &disclosure.origin(), patient, what);
+                let draft = gateway.draft(
+                    caller,
+                    &disclosure.origin(),
+                    patient,
+                    action,
+                    STRIP,
+                    AuditOutcome::Denied(code),
+                );
                 gateway.audit_access_once(caller, draft).await?;
                 let reason = "no policy allows this for the patient of the device";
                 return Err(Rejection::denied(code, reason, AuditNote::new(action, STRIP)).into());

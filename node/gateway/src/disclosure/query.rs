@@ -55,7 +55,7 @@ impl QueryAccess {
             let consent = Provision { stance: ConsentDecision::Permit, ..Provision::default() };
             let (facilities, consents) = (facilities.to_vec(), vec![consent]);
             let facts = Facts { facilities, consents, ..Facts::default() };
-            gateway.runtime.may_read_by_facts(caller.access_request(), (&anyone, facts), operation)
+            gateway.runtime.may_read_by_facts(caller.access_request(), &anyone, facts, operation)
         };
         let reads_patients = [own_facilities(caller)].iter().chain(facility_sets).any(may_read);
         let desk = (!reads_patients).then_some(desk);
@@ -70,8 +70,8 @@ impl QueryAccess {
         if self.desk.is_some() && is_elsewhere && !request.is_emergency() {
             return false;
         }
-        let subject = (self.desk.as_ref().unwrap_or(patient), facts);
-        self.gateway.runtime.may_read_by_facts(request, subject, self.operation)
+        let subject = self.desk.as_ref().unwrap_or(patient);
+        self.gateway.runtime.may_read_by_facts(request, subject, facts, self.operation)
     }
 
     /// Returns whether the caller may read patients of these facilities who have no consents or
@@ -116,9 +116,12 @@ impl QueryAccess {
         if !self.decide(patient, Patient::facts(patient, state)) {
             return None;
         }
-        let subject = (self.desk.as_ref().unwrap_or(patient), state);
-        let labels =
-            self.gateway.runtime.withheld_labels::<Patient>(self.caller.access_request(), subject);
+        let subject = self.desk.as_ref().unwrap_or(patient);
+        let labels = self.gateway.runtime.withheld_labels::<Patient>(
+            self.caller.access_request(),
+            subject,
+            state,
+        );
         Some(permit(patient, state, labels))
     }
 }

@@ -20,9 +20,9 @@ pub const AMBIGUOUS_IDENTIFIER: &str = "the identifier belongs to more than one 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NameMatch {
     /// Exactly one patient matches.
-    Somebody(EntityId),
+    Found(EntityId),
     /// No patient matches. Contains the id that a record created under this name would have.
-    Nobody(EntityId),
+    NotFound(EntityId),
     /// Several patients match. Contains one of them, for the audit log.
     Several(EntityId),
 }
@@ -39,16 +39,16 @@ pub async fn resolve_patient_name(
     let by_key = gateway.patient(name);
     let is_known = entity_exists(snapshot, &by_key).await?;
     if is_known && by_key.key() == name {
-        return Ok(NameMatch::Somebody(by_key));
+        return Ok(NameMatch::Found(by_key));
     }
     let mut numbered = by_number(gateway, snapshot, name).await?;
     let patient = numbered.pop();
     Ok(match (patient, numbered.is_empty()) {
-        (Some(patient), true) => NameMatch::Somebody(patient),
+        (Some(patient), true) => NameMatch::Found(patient),
         (Some(patient), false) => NameMatch::Several(patient),
         // The record was created under a name with characters that are not allowed in keys.
-        (None, _) if is_known => NameMatch::Somebody(by_key),
-        (None, _) => NameMatch::Nobody(by_key),
+        (None, _) if is_known => NameMatch::Found(by_key),
+        (None, _) => NameMatch::NotFound(by_key),
     })
 }
 

@@ -83,7 +83,7 @@ mod tests {
         for minute in (0..days * 1_440).step_by(usize::try_from(pause).unwrap()) {
             if is_open(minute / 1_440, minute / 60 % 24) {
                 let at = Timestamp::from_unix_seconds(MONDAY + minute * 60);
-                tally.note((at, 0), &Arrival::default());
+                tally.note(at, 0, &Arrival::default());
             }
         }
         tally

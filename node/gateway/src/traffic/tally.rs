@@ -72,7 +72,7 @@ fn ten(at: Timestamp) -> i64 {
 
 impl Tally {
     /// Counts a message that arrived at `now`, on the local day `day`.
-    pub(crate) fn note(&mut self, (now, day): (Timestamp, i64), arrival: &Arrival<'_>) {
+    pub(crate) fn note(&mut self, now: Timestamp, day: i64, arrival: &Arrival<'_>) {
         let one = if arrival.kept.is_some() { [0, 1] } else { [1, 0] };
         if let Some(last) = self.last_at() {
             let pause = minute(now) - minute(last);
@@ -204,7 +204,7 @@ mod tests {
         let mut tally = Tally::default();
         for second in seconds {
             let arrival = Arrival { kind: "ORU", sent_at: Some(at(second - 2)), kept: None };
-            tally.note((at(*second), 7), &arrival);
+            tally.note(at(*second), 7, &arrival);
         }
         tally
     }
@@ -212,13 +212,13 @@ mod tests {
     #[test]
     fn a_minute_an_hour_and_a_day_are_counted() {
         let mut tally = sent(&[0, 10, 50, 70]);
-        tally.note((at(75), 7), &Arrival { kept: Some(4), ..Arrival::default() });
+        tally.note(at(75), 7, &Arrival { kept: Some(4), ..Arrival::default() });
         assert_eq!(tally.last_minute(at(80)), 3, "50, 70 and 75");
         assert_eq!(tally.last_minute(at(200)), 0);
         assert_eq!(tally.last_minutes(at(80), 3), [[3, 0], [1, 1]], "it began then");
         assert_eq!((tally.of_day(7), tally.of_day(8)), ([4, 1], [0, 0]));
         assert_eq!((tally.delay_ms(), tally.last_at()), (Some(2_000), Some(at(75))));
-        tally.note((at(80), 8), &Arrival::default());
+        tally.note(at(80), 8, &Arrival::default());
         assert_eq!((tally.of_day(7), tally.of_day(8)), ([0, 0], [1, 0]), "a new day has started");
     }
 

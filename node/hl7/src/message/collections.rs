@@ -446,8 +446,9 @@ impl Lookup<'_> {
         id: ObservationId,
     ) -> Result<Option<Candidate>, SubmitError> {
         for record in self.records {
-            let (key, page) = ((OBSERVATION, id.as_str()), (None, VERSIONS_COMPARED_MAX));
-            let versions = query::versions(self.snapshot, record, key, page).await?;
+            let key = (OBSERVATION, id.as_str());
+            let versions =
+                query::versions(self.snapshot, record, key, None, VERSIONS_COMPARED_MAX).await?;
             let is_removed = versions.first().is_some_and(|newest| newest.meta.deleted);
             let mut versions = versions.into_iter().filter_map(|one| match one.body {
                 StoredBody::Observation(observation) => Some(*observation),

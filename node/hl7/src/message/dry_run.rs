@@ -27,14 +27,14 @@ pub struct MessageDryRun {
     /// Warnings about content that would be skipped or is malformed.
     pub warnings: Vec<Hl7Error>,
     /// Pairs of records that the message identifies as the same person.
-    pub suspects: Vec<(EntityId, EntityId)>,
+    pub possible_duplicates: Vec<(EntityId, EntityId)>,
     /// The commands that would be executed, in order.
-    pub acts: Vec<DryRunCommand>,
+    pub commands: Vec<DryRunCommand>,
 }
 
 /// Performs a dry run of a message using the sender's profile, or the trial profile `tried` if
 /// given.
-pub async fn rehearse(
+pub async fn dry_run_hl7(
     gateway: &Gateway,
     caller: &Caller,
     raw: &[u8],
@@ -84,7 +84,7 @@ async fn simulate_message(
     add_resources(&inputs, &mut plan).await?;
     let MessagePlan { steps, suspects, left, .. } = plan;
     dry_result.warnings.extend(left);
-    dry_result.suspects = suspects;
+    dry_result.possible_duplicates = suspects;
     let (source, records) = (&header.source, BTreeMap::new());
     let mut stage = DryRunner { caller, source, now, snapshot: &*snapshot, records };
     for step in steps {
@@ -103,7 +103,7 @@ async fn simulate_message(
             }
             _ => first,
         };
-        dry_result.acts.push(act);
+        dry_result.commands.push(act);
     }
     Ok(())
 }

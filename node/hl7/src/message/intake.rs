@@ -346,8 +346,9 @@ impl Intake<'_> {
         record: MessageRecord,
     ) -> Result<IntakeOutcome, MessageFailure> {
         let entity = record.entity.unwrap_or_else(|| self.gateway.facility("messages"));
-        let what = (AuditAction::Execute, "repeat", AuditOutcome::Repeated);
-        let draft = self.gateway.draft(self.caller, &self.origin("", 0), entity, what);
+        let (origin, action) = (self.origin("", 0), AuditAction::Execute);
+        let outcome = AuditOutcome::Repeated;
+        let draft = self.gateway.draft(self.caller, &origin, entity, action, "repeat", outcome);
         self.gateway.runtime.record(draft, Vec::new()).await?;
         Ok(IntakeOutcome::Duplicate)
     }
@@ -417,9 +418,10 @@ impl Intake<'_> {
             true => self.gateway.runtime.archive(None, self.sent.raw).await?,
             false => origin.message = None,
         }
-        let what = (AuditAction::Execute, "message without effect", AuditOutcome::Done);
         let entity = self.gateway.facility("messages");
-        let draft = self.gateway.draft(self.caller, &origin, entity, what);
+        let (action, outcome) = (AuditAction::Execute, AuditOutcome::Done);
+        let operation = "message without effect";
+        let draft = self.gateway.draft(self.caller, &origin, entity, action, operation, outcome);
         let rows = named.learned.iter().cloned().chain([mark]).collect();
         self.gateway.runtime.record(draft, rows).await?;
         Ok(IntakeOutcome::Accepted(Vec::new()))

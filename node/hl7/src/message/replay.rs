@@ -11,7 +11,7 @@ use schema_types::ids::{CommandId, MessageDigest};
 use schema_wire::journal::QuarantineRecord;
 
 use super::content::content_digest;
-use super::dry_run::rehearse;
+use super::dry_run::dry_run_hl7;
 use super::failure::MessageFailure;
 use super::intake::{COMPLETION, IntakeOutcome, PARTLY_ACCEPTED_PREFIX, ingest_message};
 
@@ -123,7 +123,7 @@ async fn complete(
     if let Some(bytes) = repaired.filter(|bytes| content_digest(bytes) != content_digest(&raw)) {
         return ingest_repaired(gateway, caller, record, bytes).await;
     }
-    let dry_result = Box::pin(rehearse(gateway, caller, &raw, None)).await;
+    let dry_result = Box::pin(dry_run_hl7(gateway, caller, &raw, None)).await;
     if let Some(failure) = dry_result.failure.or_else(|| first_skipped(&dry_result.warnings)) {
         return Err(failure);
     }
@@ -183,8 +183,15 @@ async fn reject_resolved_item(
         content: MessageDigest::default(),
         message: None,
     };
-    let what = (AuditAction::Execute, "quarantine replay", AuditOutcome::Rejected(code));
-    let draft = gateway.draft(caller, &origin, gateway.facility("quarantine"), what);
+    let rejected = AuditOutcome::Rejected(code);
+    let draft = gateway.draft(
+        caller,
+        &origin,
+        gateway.facility("quarantine"),
+        AuditAction::Execute,
+        "quarantine replay",
+        rejected,
+    );
     gateway.runtime.record(draft, Vec::new()).await?;
     let reason = "the item is already resolved".to_owned();
     Ok(ReplayOutcome::Refused { code, reason, location: String::new() })

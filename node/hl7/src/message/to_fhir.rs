@@ -397,8 +397,8 @@ impl ResourceBuilder<'_> {
     ) -> Result<Vec<DerivedWrite>, SubmitError> {
         let mut writes = Vec::new();
         for Draft { body, version, position, owner, .. } in drafts.into_changed(self).await? {
-            let body = (owner.as_ref().unwrap_or(patient), Value::Object(body));
-            match self.writer.plan(self.snapshot, body, version).await {
+            let owner = owner.as_ref().unwrap_or(patient);
+            match self.writer.plan(self.snapshot, owner, Value::Object(body), version).await {
                 Ok(converted) => writes.push(converted),
                 Err(error) if error.concerns_content() => {
                     let reason = "the segment does not convert to a valid resource and is skipped";

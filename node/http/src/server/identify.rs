@@ -134,7 +134,7 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
     };
     // The route itself checks that the audit trail is the patient's own.
     let is_patient = is_read && path.starts_with(TRAILS) && identity.grant.has_role(PATIENT_ROLE);
-    if gateway.is_allowed(&caller, action, (&entity, desk)) || may_ask() || is_patient {
+    if gateway.is_allowed(&caller, action, &entity, desk) || may_ask() || is_patient {
         return Ok(tenant);
     }
     let error = ApiError::new(ErrorCode::AccessDenied, "no policy allows this");

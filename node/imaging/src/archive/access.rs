@@ -39,8 +39,8 @@ pub(super) struct PatientAccess<'a> {
 
 impl<'a> PatientAccess<'a> {
     pub(super) fn new(archive: &'a Archive, caller: &Caller, operation: &'static str) -> Self {
-        let desk = (archive.gateway.directory("ImagingStudy"), operation);
-        let disclosure = Disclosure::new(&archive.gateway, caller, desk).via(SOURCE);
+        let desk = archive.gateway.directory("ImagingStudy");
+        let disclosure = Disclosure::new(&archive.gateway, caller, desk, operation).via(SOURCE);
         Self { archive, disclosure, known: BTreeMap::new() }
     }
 
@@ -109,13 +109,13 @@ impl Archive {
         let error = if actors_core::purpose::check(&caller.purpose).is_err() {
             let reason = "the purpose of use is missing or not accepted";
             ApiError::new(ErrorCode::PurposeRefused, reason)
-        } else if self.gateway.is_allowed(caller, action, (&place, operation)) {
+        } else if self.gateway.is_allowed(caller, action, &place, operation) {
             return Ok(());
         } else {
             ApiError::new(ErrorCode::AccessDenied, "no policy allows this")
         };
-        let what = (action, operation, AuditOutcome::Denied(error.code));
-        self.audit(caller, place, what).await?;
+        let denied = AuditOutcome::Denied(error.code);
+        self.audit(caller, place, action, operation, denied).await?;
         Err(error)
     }
 
@@ -124,9 +124,12 @@ impl Archive {
         &self,
         caller: &Caller,
         entity: EntityId,
-        what: (AuditAction, &str, AuditOutcome),
+        action: AuditAction,
+        operation: &str,
+        outcome: AuditOutcome,
     ) -> Result<(), ApiError> {
-        let draft = self.gateway.draft(caller, &self.request_origin(), entity, what);
+        let draft =
+            self.gateway.draft(caller, &self.request_origin(), entity, action, operation, outcome);
         Ok(self.gateway.audit_access_once(caller, draft).await?)
     }
 

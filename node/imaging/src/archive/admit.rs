@@ -90,12 +90,24 @@ impl Archive {
     ) -> Result<FiledStudy, ApiError> {
         let (runtime, patient) = (&self.gateway.runtime, &study.patient);
         let record = runtime.cached_state::<Patient>(&*runtime.snapshot().await?, patient).await?;
-        let what = (AuditAction::Create, OPERATION);
-        if runtime.may_change::<Patient>(caller.access_request(), (patient, &record.state), what) {
+        if runtime.may_change::<Patient>(
+            caller.access_request(),
+            patient,
+            &record.state,
+            AuditAction::Create,
+            OPERATION,
+        ) {
             return Ok(study);
         }
         let code = ErrorCode::AccessDenied;
-        self.audit(caller, patient.clone(), (what.0, what.1, AuditOutcome::Denied(code))).await?;
+        self.audit(
+            caller,
+            patient.clone(),
+            AuditAction::Create,
+            OPERATION,
+            AuditOutcome::Denied(code),
+        )
+        .await?;
         Err(ApiError::new(code, "no policy allows this"))
     }
 
@@ -147,7 +159,7 @@ impl Archive {
         };
         let patient = patient(&arriving.content.attributes, &reading, &arriving.issuer);
         let born = birth_year(&arriving.content.attributes);
-        import::person_of_age(&self.gateway, ("PatientID (0010,0020)", &patient), born).await
+        import::person_of_age(&self.gateway, "PatientID (0010,0020)", &patient, born).await
     }
 
     async fn create_study(
@@ -181,8 +193,14 @@ impl Archive {
         // Mark the study as outdated, so that the ImagingStudy stops listing this instance if it is
         // never stored.
         rows.push(index::outdated_marker_row(&owner, uid, runtime.now().unix_micros())?);
-        let what = (AuditAction::Create, "dicom-store study", AuditOutcome::Done);
-        let draft = self.gateway.draft(caller, &self.request_origin(), owner.clone(), what);
+        let draft = self.gateway.draft(
+            caller,
+            &self.request_origin(),
+            owner.clone(),
+            AuditAction::Create,
+            "dicom-store study",
+            AuditOutcome::Done,
+        );
         runtime.record(draft, rows).await?;
         self.resolve_filing(&*runtime.snapshot().await?, uid, owner, record).await
     }

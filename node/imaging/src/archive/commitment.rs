@@ -45,8 +45,14 @@ impl Archive {
             }
             kept.insert(instance.clone(), first.attributes.first(tags::SOP_CLASS_UID).to_owned());
         }
-        let what = (AuditAction::Execute, OPERATION, outcome);
-        self.audit(caller, self.gateway.directory("ImagingStudy"), what).await?;
+        self.audit(
+            caller,
+            self.gateway.directory("ImagingStudy"),
+            AuditAction::Execute,
+            OPERATION,
+            outcome,
+        )
+        .await?;
         Ok(kept)
     }
 

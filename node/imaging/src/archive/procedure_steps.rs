@@ -77,7 +77,7 @@ impl Archive {
         }
         let _alone = self.growing.admission(&report.uid).await;
         let described = self.patient_of(report);
-        let person = import::person(&self.gateway, ("PatientID (0010,0020)", &described)).await;
+        let person = import::person(&self.gateway, "PatientID (0010,0020)", &described).await;
         let person = match person {
             Ok(person) => person,
             Err(error) => return Err(self.audit_rejection(caller, error).await),
@@ -163,8 +163,9 @@ impl Archive {
         entries: Vec<Value>,
     ) -> Result<bool, StepError> {
         let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entries });
-        let sent = (&report.source, report.raw.clone());
-        match resources::store(&self.gateway, caller, sent, &bundle).await {
+        match resources::store(&self.gateway, caller, &report.source, report.raw.clone(), &bundle)
+            .await
+        {
             Ok(()) => Ok(true),
             Err(error) if error.code == ErrorCode::FhirVersionConflict => Ok(false),
             Err(error) if error.concerns_content() => {
@@ -239,8 +240,16 @@ impl Archive {
 
     /// Audits that a step was rejected because of its content.
     async fn audit_rejection(&self, caller: &Caller, error: ApiError) -> StepError {
-        let what = (AuditAction::Create, OPERATION, AuditOutcome::Rejected(error.code));
-        let noted = self.audit(caller, self.gateway.directory("Procedure"), what).await;
+        let rejected = AuditOutcome::Rejected(error.code);
+        let noted = self
+            .audit(
+                caller,
+                self.gateway.directory("Procedure"),
+                AuditAction::Create,
+                OPERATION,
+                rejected,
+            )
+            .await;
         StepError::Refused(noted.err().unwrap_or(error))
     }
 }

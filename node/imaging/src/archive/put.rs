@@ -184,8 +184,16 @@ impl Archive {
         Refusal { place, code, reason }: Refusal,
     ) -> ApiError {
         if file.len() > QUARANTINE_BYTES_MAX {
-            let what = (AuditAction::Create, OPERATION, AuditOutcome::Rejected(code));
-            let noted = self.audit(caller, self.gateway.directory("ImagingStudy"), what).await;
+            let rejected = AuditOutcome::Rejected(code);
+            let noted = self
+                .audit(
+                    caller,
+                    self.gateway.directory("ImagingStudy"),
+                    AuditAction::Create,
+                    OPERATION,
+                    rejected,
+                )
+                .await;
             let reason = format!("{reason}; it is too large for quarantine: send it again");
             return noted.err().unwrap_or_else(|| ApiError::new(code, reason));
         }
@@ -309,8 +317,14 @@ impl Archive {
             content: arriving.digest,
             message: None,
         };
-        let what = (AuditAction::Create, operation, outcome);
-        let draft = self.gateway.draft(caller, &origin, study.patient.clone(), what);
+        let draft = self.gateway.draft(
+            caller,
+            &origin,
+            study.patient.clone(),
+            AuditAction::Create,
+            operation,
+            outcome,
+        );
         runtime.record(draft, rows).await?;
         if is_changed {
             self.schedule_refresh(&at.study);

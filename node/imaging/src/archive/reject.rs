@@ -174,11 +174,11 @@ impl Archive {
         let study = self.study(&*snapshot, &selection.study).await?.ok_or_else(not_found)?;
         let mut sight = PatientAccess::new(self, caller, operation);
         let is_visible = sight.patient(&*snapshot, &study).await?.is_some();
-        if is_visible && self.gateway.is_allowed(caller, action, (&study.patient, operation)) {
+        if is_visible && self.gateway.is_allowed(caller, action, &study.patient, operation) {
             return Ok(study);
         }
-        let denied = (action, operation, AuditOutcome::Denied(ErrorCode::AccessDenied));
-        self.audit(caller, study.patient, denied).await?;
+        let denied = AuditOutcome::Denied(ErrorCode::AccessDenied);
+        self.audit(caller, study.patient, action, operation, denied).await?;
         Err(not_found())
     }
 
@@ -212,8 +212,14 @@ impl Archive {
         for rows in rows.chunks(REJECTIONS_PER_TRANSACTION_MAX) {
             let mut rows = rows.to_vec();
             rows.push(index::outdated_marker_row(patient, study, runtime.now().unix_micros())?);
-            let event = (action, operation, AuditOutcome::Done);
-            let draft = self.gateway.draft(caller, &self.request_origin(), patient.clone(), event);
+            let draft = self.gateway.draft(
+                caller,
+                &self.request_origin(),
+                patient.clone(),
+                action,
+                operation,
+                AuditOutcome::Done,
+            );
             runtime.record(draft, rows).await?;
         }
         Ok(())
@@ -236,13 +242,13 @@ impl Archive {
         // Sending systems have no read access at all, so they are exempt from this check. A caller
         // who does have read access to images must be allowed to read this patient's record.
         let directory = self.gateway.directory("ImagingStudy");
-        let reads = self.gateway.is_allowed(caller, AuditAction::Read, (&directory, REJECT));
+        let reads = self.gateway.is_allowed(caller, AuditAction::Read, &directory, REJECT);
         let is_hidden =
-            reads && !runtime.may_read::<Patient>(asking, (&patient, &loaded.state), REJECT);
-        if is_hidden || !self.gateway.is_allowed(caller, AuditAction::Delete, (&patient, REJECT)) {
+            reads && !runtime.may_read::<Patient>(asking, &patient, &loaded.state, REJECT);
+        if is_hidden || !self.gateway.is_allowed(caller, AuditAction::Delete, &patient, REJECT) {
             let code = ErrorCode::AccessDenied;
-            let denied = (AuditAction::Delete, REJECT, AuditOutcome::Denied(code));
-            self.audit(caller, patient, denied).await?;
+            let denied = AuditOutcome::Denied(code);
+            self.audit(caller, patient, AuditAction::Delete, REJECT, denied).await?;
             return Err(ApiError::new(code, "no policy allows this"));
         }
         for (uid, instances) in &note.instances {

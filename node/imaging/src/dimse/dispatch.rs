@@ -121,8 +121,15 @@ impl ConnectionHandler {
             content: MessageDigest::default(),
             message: None,
         };
-        let what = (AuditAction::Execute, "dicom-associate", AuditOutcome::Denied(stranger.0));
-        let draft = gateway.draft(&caller, &origin, gateway.directory("ImagingStudy"), what);
+        let denied = AuditOutcome::Denied(stranger.0);
+        let draft = gateway.draft(
+            &caller,
+            &origin,
+            gateway.directory("ImagingStudy"),
+            AuditAction::Execute,
+            "dicom-associate",
+            denied,
+        );
         if let Err(error) = gateway.runtime.record(draft, Vec::new()).await {
             tracing::warn!(code = %error.code(), "could not audit a denied association");
         }

@@ -22,7 +22,7 @@ const NORTH: (Tag, &str) = (tags::ISSUER_OF_PATIENT_ID, "NORTH");
 const GET: &str = uids::PATIENT_ROOT_QUERY_RETRIEVE_INFORMATION_MODEL_GET;
 
 /// Sends an ADT message. Later messages need a higher `minute`.
-pub(crate) async fn adt(world: &World, (event, minute): (&str, u8), segments: &str) {
+pub(crate) async fn adt(world: &World, event: &str, minute: u8, segments: &str) {
     let message = format!(
         "MSH|^~\\&|ADT|NORTH|||2026112300{minute:02}+0000||ADT^{event}|{event}{minute}|P|2.5.1\r\
          {segments}\r"
@@ -70,8 +70,8 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
     let world = &node.world;
     let file = image("1.2.3.1.1", &[NORTH]);
     world.store(file.clone()).await;
-    adt(world, ("A28", 1), KNOWN).await;
-    adt(world, ("A40", 2), &format!("{KNOWN}\rMRG|4711^^^NORTH^MR")).await;
+    adt(world, "A28", 1, KNOWN).await;
+    adt(world, "A40", 2, &format!("{KNOWN}\rMRG|4711^^^NORTH^MR")).await;
     expect_studies(world, "4711", 0).await;
     assert_eq!(studies(world, &[(tags::PATIENT_NAME, "Heron*")]).await.len(), 1);
     let found = studies(world, &[(tags::PATIENT_ID, "5000"), NORTH]).await;
@@ -94,7 +94,7 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
         assert_eq!(previous(&header).text(tags::PATIENT_ID), "4711");
         assert_eq!(previous(&header).text(tags::PATIENT_NAME), "Canary^Ada");
     }
-    adt(world, ("A37", 3), &format!("{KNOWN}\rPID|2||4711^^^NORTH^MR||Canary^Ada")).await;
+    adt(world, "A37", 3, &format!("{KNOWN}\rPID|2||4711^^^NORTH^MR||Canary^Ada")).await;
     expect_studies(world, "4711", 1).await;
     assert_eq!(studies(world, &[(tags::PATIENT_ID, "5000")]).await.len(), 0);
     assert_eq!(retrieved(world).await, file);
@@ -104,14 +104,14 @@ async fn a_merge_and_its_reversal_reach_queries_and_headers() {
 async fn a_corrected_name_and_a_new_number_find_the_study() {
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[NORTH])).await;
-    adt(&world, ("A31", 1), "PID|1||4711^^^NORTH^MR||Canari^Adah||19610504|F").await;
+    adt(&world, "A31", 1, "PID|1||4711^^^NORTH^MR||Canari^Adah||19610504|F").await;
     assert_eq!(studies(&world, &[(tags::PATIENT_NAME, "Canary*")]).await.len(), 0);
     assert_eq!(studies(&world, &[(tags::PATIENT_NAME, "Canari^Adah")]).await.len(), 1);
     let header = header(&retrieved(&world).await);
     assert_eq!(header.text(tags::PATIENT_NAME), "Canari^Adah");
     assert!(previous(&header).get(tags::PATIENT_ID).is_none(), "the ID is unchanged");
     let renumbered = "PID|1||4800^^^NORTH^MR||Canari^Adah||19610504|F\rMRG|4711^^^NORTH^MR";
-    adt(&world, ("A47", 2), renumbered).await;
+    adt(&world, "A47", 2, renumbered).await;
     let found = studies(&world, &[(tags::PATIENT_ID, "4800")]).await;
     assert_eq!(found[0].text(tags::PATIENT_ID), "4800");
 }
@@ -164,7 +164,7 @@ async fn two_patients_with_one_number_are_kept_apart() {
 #[tokio::test]
 async fn an_outside_study_is_identified_by_another_id_with_an_issuer() {
     let world = World::new().await;
-    adt(&world, ("A28", 1), "PID|1||5000^^^NORTH^MR||Canary^Ada||19610504|F").await;
+    adt(&world, "A28", 1, "PID|1||5000^^^NORTH^MR||Canary^Ada||19610504|F").await;
     let mut outside = header(&image("1.2.3.1.1", &[(tags::ISSUER_OF_PATIENT_ID, "AWAY")]));
     let local = keys(&[(tags::PATIENT_ID, "5000"), NORTH]);
     outside.put(tags::OTHER_PATIENT_I_DS_SEQUENCE, AttributeValue::Items(vec![local]));
@@ -196,10 +196,10 @@ async fn the_archive_follows_a_moved_and_a_retracted_imaging_study() {
     let file = image("1.2.3.1.1", &[NORTH]);
     let path = world.store(file.clone()).await.resource;
     world.store(image("1.2.3.1.2", &[NORTH])).await;
-    adt(&world, ("A28", 1), "PID|1||5000^^^NORTH^MR||Heron^Ida||19580302|F").await;
+    adt(&world, "A28", 1, "PID|1||5000^^^NORTH^MR||Heron^Ida||19580302|F").await;
     let identifier = json!([{ "system": "NORTH", "value": "5000" }]);
     let described = json!({ "resourceType": "Patient", "identifier": identifier });
-    let right = person(&world.gateway, ("", &described)).await.unwrap().unwrap();
+    let right = person(&world.gateway, "", &described).await.unwrap().unwrap();
     let original = world.fhir("ImagingStudy").await.remove(0);
     let mut moved = original.clone();
     moved["subject"] = json!({ "reference": format!("Patient/{}", right.key()) });
@@ -233,7 +233,7 @@ async fn study_without_issuer_is_not_linked_to_another_person_with_its_id() {
     const STRANGER: &str = "PID|1||4711^^^NORTH^MR||Wren^Otto||19990101|M";
     let world = World::new().await;
     world.store(image("1.2.3.1.1", &[])).await;
-    adt(&world, ("A28", 1), STRANGER).await;
+    adt(&world, "A28", 1, STRANGER).await;
     world.store(image("1.2.3.1.2", &[])).await;
     world.archive.flush_study_updates().await;
     assert_eq!(world.fhir("ImagingStudy?patient.family=Canary").await[0]["numberOfInstances"], 2);
@@ -241,7 +241,7 @@ async fn study_without_issuer_is_not_linked_to_another_person_with_its_id() {
     assert_eq!(retrieved(&world).await, image("1.2.3.1.1", &[]));
 
     let world = World::new().await;
-    adt(&world, ("A28", 1), STRANGER).await;
+    adt(&world, "A28", 1, STRANGER).await;
     // The instance is either quarantined or filed under a new patient record.
     let is_stored = world.try_to_store(image("1.2.3.1.1", &[])).await.is_ok();
     assert_eq!(world.quarantined().await.len(), usize::from(!is_stored));
@@ -254,7 +254,7 @@ async fn headers_and_queries_follow_a_change_of_the_record_number() {
     let world = World::new().await;
     let pid = |number: &str| format!("PID|1||{number}^^^NORTH^MR||Canary^Ada||19610504|F");
     let change = |old: &str, new: &str| format!("{}\rMRG|{old}^^^NORTH^MR", pid(new));
-    adt(&world, ("A28", 1), &pid("4711")).await;
+    adt(&world, "A28", 1, &pid("4711")).await;
     world.store(image("1.2.3.1.1", &[NORTH])).await;
     let steps = [
         (("A47", 2), change("4711", "4800"), "4800"),
@@ -263,7 +263,7 @@ async fn headers_and_queries_follow_a_change_of_the_record_number() {
         (("A47", 5), change("4100", "4711"), "4711"),
     ];
     for (event, segments, expected) in steps {
-        adt(&world, event, &segments).await;
+        adt(&world, event.0, event.1, &segments).await;
         assert_eq!(header(&retrieved(&world).await).text(tags::PATIENT_ID), expected, "{event:?}");
         let found = studies(&world, &[(tags::STUDY_INSTANCE_UID, "1.2.3")]).await;
         assert_eq!(found[0].text(tags::PATIENT_ID), expected, "{event:?}");

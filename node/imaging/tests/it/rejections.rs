@@ -18,7 +18,7 @@ use super::world::{World, doctor, image};
 const NOTE: &str = "1.2.3.9.1";
 
 /// Builds a rejection note for instances of a study.
-fn note(title: &str, (study, instances): (&str, &[String]), changes: &[(Tag, &str)]) -> Vec<u8> {
+fn note(title: &str, study: &str, instances: &[String], changes: &[(Tag, &str)]) -> Vec<u8> {
     let own = [
         (tags::SOP_CLASS_UID, uids::KEY_OBJECT_SELECTION_DOCUMENT_STORAGE),
         (tags::SERIES_INSTANCE_UID, "1.2.3.9"),
@@ -39,7 +39,7 @@ fn note(title: &str, (study, instances): (&str, &[String]), changes: &[(Tag, &st
 }
 
 fn note_for_first(title: &str) -> Vec<u8> {
-    note(title, ("1.2.3", &["1.2.3.1.1".to_owned()]), &[])
+    note(title, "1.2.3", &["1.2.3.1.1".to_owned()], &[])
 }
 
 async fn available(world: &World) -> Vec<String> {
@@ -90,7 +90,7 @@ async fn a_site_can_keep_showing_instances_that_were_rejected_for_quality() {
 async fn long_note_may_precede_its_instances_and_is_reverted_permanently() {
     let world = World::new().await;
     let instances: Vec<String> = (1..=300).map(|number| format!("1.2.3.1.{number}")).collect();
-    let note = note("113037", ("1.2.3", &instances), &[]);
+    let note = note("113037", "1.2.3", &instances, &[]);
     world.store(note.clone()).await;
     assert!(studies(&world, &[]).await.is_empty());
     assert_eq!(world.fhir("ImagingStudy").await[0]["status"], "entered-in-error");
@@ -114,7 +114,7 @@ async fn a_note_rejects_nothing_of_another_patient() {
         (tags::PATIENT_ID, "4712"),
         (tags::PATIENT_NAME, "Wren^Otto"),
     ];
-    let note = note("113037", ("1.2.3", &["1.2.3.1.1".to_owned()]), &other);
+    let note = note("113037", "1.2.3", &["1.2.3.1.1".to_owned()], &other);
     assert_eq!(world.try_to_store(note).await.unwrap_err().code, ErrorCode::FilePerson);
     assert_eq!(available(&world).await, ["1.2.3.1.1"]);
 }
@@ -215,8 +215,14 @@ async fn an_instance_is_hidden_until_every_rejection_is_reverted() {
                 send("DELETE", IMAGE).await.expect(204);
                 reverts.push(format!("{IMAGE}/restore"));
             } else {
-                let rejected = ("1.2.3", &["1.2.3.1.1".to_owned()][..]);
-                world.store(note(title, rejected, &[(tags::SOP_INSTANCE_UID, uid)])).await;
+                world
+                    .store(note(
+                        title,
+                        "1.2.3",
+                        &["1.2.3.1.1".to_owned()],
+                        &[(tags::SOP_INSTANCE_UID, uid)],
+                    ))
+                    .await;
                 reverts.push(format!("/dicom-web/studies/1.2.3/restore?note={uid}"));
             }
         }

@@ -91,8 +91,15 @@ impl World {
         let security = directory.map(|directory| {
             let tenant = TenantId::new("test");
             let site = Site { session_key: [9; 32], token_address: "here".to_owned(), tenant };
-            let outside = (clock as Arc<dyn Clock>, Arc::new(SeededRng::new(5)) as Arc<dyn Rng>);
-            Arc::new(Security::new(directory, site, outside).unwrap())
+            Arc::new(
+                Security::new(
+                    directory,
+                    site,
+                    clock as Arc<dyn Clock>,
+                    Arc::new(SeededRng::new(5)) as Arc<dyn Rng>,
+                )
+                .unwrap(),
+            )
         });
         let gateway = Gateway {
             runtime: Runtime::start(parts).await.unwrap(),

@@ -128,7 +128,7 @@ impl Harvester {
                 others.extend(is_impersonal("member", member).then(|| member.clone()));
                 continue;
             };
-            if let NameMatch::Somebody(patient) | NameMatch::Nobody(patient) =
+            if let NameMatch::Found(patient) | NameMatch::NotFound(patient) =
                 resolve_patient_name(&self.gateway, snapshot, &id).await?
             {
                 let mut member = member.clone();

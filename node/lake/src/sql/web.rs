@@ -131,7 +131,7 @@ async fn run_authorised_query(
     };
     let mut answer = state.warehouse.run_query(question).await.map_err(failed)?;
     let operation = format!("{operation} [returned {}]", answer.rows.len());
-    let mut disclosure = Disclosure::new(&state.gateway, caller, (state.entity(), &operation));
+    let mut disclosure = Disclosure::new(&state.gateway, caller, state.entity(), &operation);
     decisions.disclose(state, std::mem::take(&mut answer.patients), &mut disclosure).await?;
     Ok((disclosure, to_api_answer(answer, version.or(newest).is_some())))
 }

@@ -39,7 +39,7 @@ fn open(files: Files, seed: u64) -> Lake {
         Period::Day,
         &columns,
     );
-    Lake::open(files, vec![shape], (&SeededRng::new(seed), at(0)), 24).unwrap()
+    Lake::open(files, vec![shape], &SeededRng::new(seed), at(0), 24).unwrap()
 }
 
 fn write(lake: &mut Lake, number: i64, change: TableChange) {

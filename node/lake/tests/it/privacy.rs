@@ -77,8 +77,14 @@ async fn an_erasure_reaches_a_lake_that_is_switched_off_key_1() {
     // lake acts on that record.
     let (source, command_id) = (SourceId::new("test"), CommandId::new("erase"));
     let origin = Origin { source, command_id, content: MessageDigest::default(), message: None };
-    let erased = (AuditAction::Delete, ERASE, AuditOutcome::Done);
-    let record = gateway.draft(&caller(), &origin, gateway.patient("a"), erased);
+    let record = gateway.draft(
+        &caller(),
+        &origin,
+        gateway.patient("a"),
+        AuditAction::Delete,
+        ERASE,
+        AuditOutcome::Done,
+    );
     gateway.runtime.record(record, Vec::new()).await.unwrap();
     DormantLake::new(gateway.clone(), world.files("lake")).catch_up().await.unwrap();
     for table in ["people/patient", "findings/view_condition", "privacy/patient_access"] {

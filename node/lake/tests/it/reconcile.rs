@@ -76,7 +76,7 @@ fn tamper(world: &World) {
         moved: [keys[1]].into(),
         ..TableChange::default()
     };
-    let mut lake = Lake::open(files, world.shapes(), (&*world.gateway.rng, now), 24).unwrap();
+    let mut lake = Lake::open(files, world.shapes(), &*world.gateway.rng, now, 24).unwrap();
     let last = lake.plan().0.clone();
     lake.begin(Plan { number: last.number + 1, from: last.to.clone(), ..last }).unwrap();
     lake.write(BTreeMap::from([(shape.name, change)]), now).unwrap();

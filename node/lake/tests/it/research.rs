@@ -43,7 +43,7 @@ fn row(shape: &Shape, key: i64, patient: &str, overrides: &[(&str, Cell)]) -> Ro
 }
 
 fn lake(folder: &Path) {
-    let mut lake = Lake::open(files(folder), tables::all(), (&RealRng, AT), 24).unwrap();
+    let mut lake = Lake::open(files(folder), tables::all(), &RealRng, AT, 24).unwrap();
     let (patient, observation) = (tables::patient(), tables::observation());
     let born = |year: &str| [("birth_date", Cell::text(year)), ("sex", Cell::text("female"))];
     let measured = |code: &str, at: Timestamp| {

@@ -136,7 +136,7 @@ impl World {
         let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entries });
         let source = SourceId::new("test");
         let raw = Bytes::from(format!("{} {bundle}", self.gateway.fresh_id()));
-        resources::store(&self.gateway, &caller(), (&source, raw), &bundle).await.unwrap();
+        resources::store(&self.gateway, &caller(), &source, raw, &bundle).await.unwrap();
     }
 
     pub(crate) async fn put(&self, resources: impl IntoIterator<Item = Value>) {

@@ -94,7 +94,7 @@ fn secured_node_requires_sign_in() {
     let site = Site::start(folder.path());
     site.admit("NORTH", "n1");
     site.admit("SOUTH", "s1");
-    let (status, head, _) = site.exchange(("GET", "/console/patient/n1"), "", "");
+    let (status, head, _) = site.exchange("GET", "/console/patient/n1", "", "");
     assert_eq!(status, 303);
     assert!(head.contains("/console/sign-in?to="), "{head}");
 
@@ -102,7 +102,7 @@ fn secured_node_requires_sign_in() {
     let sign_in = |code: &str| {
         let to = "%2Fconsole%2Fpatient%2Fn1";
         let form = format!("name=ada&password={}&code={code}&to={to}", PASSWORD.replace(' ', "+"));
-        site.exchange(("POST", "/console/sign-in"), &format!("origin: https://{name}\r\n"), &form)
+        site.exchange("POST", "/console/sign-in", &format!("origin: https://{name}\r\n"), &form)
     };
     let (status, head, body) = sign_in("000000");
     assert_eq!(status, 401, "{body}");
@@ -118,29 +118,29 @@ fn secured_node_requires_sign_in() {
     assert!(head.contains("HttpOnly") && head.contains("SameSite=Strict"), "{head}");
 
     let cookies = format!("cookie: {cookie}\r\n");
-    let (status, _, html) = site.exchange(("GET", "/console/patient/n1"), &cookies, "");
+    let (status, _, html) = site.exchange("GET", "/console/patient/n1", &cookies, "");
     assert_eq!(status, 200, "{html}");
     assert!(html.contains("ada") && html.contains("Sign out"), "{html}");
     // The usual access rules apply, and a missing record gets the same message as a denied one.
     for closed in ["s1", "nobody"] {
         let path = format!("/console/patient/{closed}");
-        let (status, _, html) = site.exchange(("GET", &path), &cookies, "");
+        let (status, _, html) = site.exchange("GET", &path, &cookies, "");
         assert_eq!(status, 404);
         assert!(html.contains("You may not open this record"), "{html}");
     }
-    let (_, _, html) = site.exchange(("GET", "/console/patient/s1"), &cookies, "");
+    let (_, _, html) = site.exchange("GET", "/console/patient/s1", &cookies, "");
     let (_, proof) = html.split_once("name=\"proof\" value=\"").unwrap();
     let proof = proof.split('"').next().unwrap();
     let form = format!("proof={proof}&reason=found+collapsed&to=/console/patient/s1");
-    let (status, head, _) = site.exchange(("POST", "/console/emergency"), &cookies, &form);
+    let (status, head, _) = site.exchange("POST", "/console/emergency", &cookies, &form);
     assert_eq!(status, 303);
     let (_, opened) = head.split_once("set-cookie: ").unwrap();
     let opened = format!("cookie: {}\r\n", opened.split(';').next().unwrap());
-    assert_eq!(site.exchange(("GET", "/console/patient/s1"), &opened, "").0, 200);
+    assert_eq!(site.exchange("GET", "/console/patient/s1", &opened, "").0, 200);
     // The cookie is valid only for the console. A form also needs its page's CSRF token.
     let (_, value) = cookie.split_once('=').unwrap();
     let bearer = format!("authorization: Bearer {value}\r\n");
-    assert_eq!(site.exchange(("GET", "/api/v1/patients/n1"), &bearer, "").0, 401);
-    assert_eq!(site.exchange(("GET", "/api/v1/patients/n1"), &cookies, "").0, 401);
-    assert_eq!(site.exchange(("POST", "/console/sign-out"), &cookies, "").0, 403);
+    assert_eq!(site.exchange("GET", "/api/v1/patients/n1", &bearer, "").0, 401);
+    assert_eq!(site.exchange("GET", "/api/v1/patients/n1", &cookies, "").0, 401);
+    assert_eq!(site.exchange("POST", "/console/sign-out", &cookies, "").0, 403);
 }

@@ -130,24 +130,25 @@ impl Site {
     }
 
     /// Sends a plain HTTP request and returns the status and body.
-    fn ask(&self, asked: (&str, &str), body: &str) -> (u16, Value) {
-        let (status, _, body) = self.exchange(asked, "", body);
+    fn ask(&self, method: &str, path: &str, body: &str) -> (u16, Value) {
+        let (status, _, body) = self.exchange(method, path, "", body);
         (status, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{body}")))
     }
 
     /// Sends a request without a body and leaves its connection open.
-    pub(crate) fn open(&self, asked: (&str, &str), headers: &str) -> impl Read + use<> {
-        self.sent(asked, headers, "")
+    pub(crate) fn open(&self, method: &str, path: &str, headers: &str) -> impl Read + use<> {
+        self.sent(method, path, headers, "")
     }
 
     /// Sends a request with additional headers and returns the status, headers and body.
     pub(crate) fn exchange(
         &self,
-        asked: (&str, &str),
+        method: &str,
+        path: &str,
         headers: &str,
         body: &str,
     ) -> (u16, String, String) {
-        let mut stream = self.sent(asked, &format!("{headers}connection: close\r\n"), body);
+        let mut stream = self.sent(method, path, &format!("{headers}connection: close\r\n"), body);
         let mut answer = Vec::new();
         let _closed = stream.read_to_end(&mut answer);
         let answer = text(&answer);
@@ -158,7 +159,8 @@ impl Site {
 
     fn sent(
         &self,
-        (method, path): (&str, &str),
+        method: &str,
+        path: &str,
         headers: &str,
         body: &str,
     ) -> StreamOwned<ClientConnection, TcpStream> {
@@ -298,7 +300,7 @@ fn built_in_roles_behave_as_the_readme_shows() {
 fn signing_client_gets_a_token_from_the_announced_endpoint() {
     let folder = tempfile::tempdir().unwrap();
     let site = Site::start(folder.path());
-    let (status, smart) = site.ask(("GET", "/fhir/.well-known/smart-configuration"), "");
+    let (status, smart) = site.ask("GET", "/fhir/.well-known/smart-configuration", "");
     let endpoint = smart["token_endpoint"].as_str().unwrap();
     assert_eq!((status, endpoint), (200, &*format!("https://{}/auth/token", site.name())));
     let ask_for = |audience: &str, id: &str| {
@@ -308,7 +310,7 @@ fn signing_client_gets_a_token_from_the_announced_endpoint() {
         let assertion = jsonwebtoken::encode(&header, &claims, &lab_key(folder.path())).unwrap();
         let form = "grant_type=client_credentials&scope=system%2F*.cu&client_assertion_type=\
                     urn%3Aietf%3Aparams%3Aoauth%3Aclient-assertion-type%3Ajwt-bearer";
-        site.ask(("POST", "/auth/token"), &format!("{form}&client_assertion={assertion}"))
+        site.ask("POST", "/auth/token", &format!("{form}&client_assertion={assertion}"))
     };
     let (status, issued) = ask_for(endpoint, "1");
     assert_eq!((status, &issued["scope"]), (200, &json!("system/*.cu")), "{issued}");

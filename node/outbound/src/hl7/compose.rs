@@ -106,10 +106,10 @@ impl Composer<'_> {
     ) -> Result<Option<VisiblePatient>, SubmitError> {
         let (runtime, request) = (&self.gateway.runtime, self.caller.access_request());
         let state = load::load::<Patient>(snapshot, patient).await?.state;
-        if !runtime.may_read::<Patient>(request, (patient, &state), "hl7-send") {
+        if !runtime.may_read::<Patient>(request, patient, &state, "hl7-send") {
             return Ok(None);
         }
-        let labels = runtime.withheld_labels::<Patient>(request, (patient, &state));
+        let labels = runtime.withheld_labels::<Patient>(request, patient, &state);
         let withheld = Withheld::of(&state, &labels);
         let state = withheld.without(&state);
         Ok(Some(VisiblePatient { entity: patient.clone(), state, withheld }))
@@ -145,7 +145,7 @@ impl Composer<'_> {
             let request = self.caller.access_request();
             let state = load::load::<Patient>(snapshot, person).await?.state;
             let runtime = &self.gateway.runtime;
-            let hidden = runtime.withheld_labels::<Patient>(request, (person, &state));
+            let hidden = runtime.withheld_labels::<Patient>(request, person, &state);
             let withheld = &visible.withheld;
             // An encounter id that the patient record does not contain could refer to any of its
             // encounters, so treat it as withheld if any encounter is.

@@ -167,7 +167,7 @@ impl Delivery {
         let OutboundMessage { bytes, people, operation } = letter;
         for person in people {
             // Audit the disclosure before sending (AUD-1).
-            audit_read_access(&self.gateway, &self.caller, (person, &operation)).await?;
+            audit_read_access(&self.gateway, &self.caller, person, &operation).await?;
         }
         match tokio::time::timeout(time_limit, open.exchange(&bytes, &control_id)).await {
             Ok(Ok(answer)) => {
@@ -237,17 +237,17 @@ impl Delivery {
                         }
                         let aside = SetAside { what, refused, is_released: false };
                         let row = AsideRow { number, owner, aside };
-                        let row = rows::set_aside((tenant, name), &row);
+                        let row = rows::set_aside(tenant, name, &row);
                         let after = Progress { sent: number, ..after };
                         return self.write(before, &after, vec![row], None).await;
                     }
                     Next::Event(Event { what: None, .. }) => (after, Vec::new()),
                     Next::Released(row) => {
                         let times = row.aside.refused.times + 1;
-                        let key = rows::aside_key((tenant, name), row.number, &row.owner);
+                        let key = rows::aside_key(tenant, name, row.number, &row.owner);
                         let refused = ReceiverRejection { times, ..refused };
                         let aside = SetAside { refused, is_released: false, ..row.aside };
-                        let row = rows::set_aside((tenant, name), &AsideRow { aside, ..row });
+                        let row = rows::set_aside(tenant, name, &AsideRow { aside, ..row });
                         return self.write(before, &after, vec![row], Some(&key)).await;
                     }
                 }
@@ -256,7 +256,7 @@ impl Delivery {
         match next {
             Next::Event(event) => after.sent = event.number,
             Next::Released(row) => {
-                let key = rows::aside_key((tenant, name), row.number, &row.owner);
+                let key = rows::aside_key(tenant, name, row.number, &row.owner);
                 rows.push(Mutation::clear(key));
             }
         }

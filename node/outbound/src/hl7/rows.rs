@@ -106,14 +106,14 @@ fn aside_of(tenant: &TenantId, name: &str) -> TupleWriter {
 
 /// Returns the store key of a rejected message. The key ends with the entity that the message
 /// concerns, so that the row is erased with that entity's record.
-pub(crate) fn aside_key((tenant, name): (&TenantId, &str), number: u64, owner: &EntityId) -> Bytes {
+pub(crate) fn aside_key(tenant: &TenantId, name: &str, number: u64, owner: &EntityId) -> Bytes {
     let row = aside_of(tenant, name).unsigned(number);
     row.unsigned(u64::from(owner.kind().number())).text(owner.key()).finish()
 }
 
 /// Returns the row that stores a rejected message.
-pub(crate) fn set_aside(place: (&TenantId, &str), row: &AsideRow) -> Mutation {
-    Mutation::set(aside_key(place, row.number, &row.owner), to_json_bytes(&row.aside))
+pub(crate) fn set_aside(tenant: &TenantId, name: &str, row: &AsideRow) -> Mutation {
+    Mutation::set(aside_key(tenant, name, row.number, &row.owner), to_json_bytes(&row.aside))
 }
 
 /// Returns the rejected messages of a receiver, ordered by sequence number.

@@ -146,16 +146,22 @@ pub async fn act(
         AsideAction::Send => {
             let aside = SetAside { is_released: true, ..row.aside.clone() };
             let again = AsideRow { aside, ..row.clone() };
-            ("hl7-send-again", rows::set_aside((tenant, name), &again))
+            ("hl7-send-again", rows::set_aside(tenant, name, &again))
         }
         AsideAction::Discard => {
-            let key = rows::aside_key((tenant, name), number, &row.owner);
+            let key = rows::aside_key(tenant, name, number, &row.owner);
             ("hl7-discard", Mutation::clear(key))
         }
     };
     let operation = format!("{operation} {} {number}", id_of(name));
-    let what = (AuditAction::Execute, operation.as_str(), AuditOutcome::Done);
-    let draft = gateway.draft(caller, &read_origin(gateway), row.owner, what);
+    let draft = gateway.draft(
+        caller,
+        &read_origin(gateway),
+        row.owner,
+        AuditAction::Execute,
+        operation.as_str(),
+        AuditOutcome::Done,
+    );
     gateway.runtime.record(draft, vec![change]).await?;
     Ok(Some(()))
 }
@@ -181,8 +187,14 @@ pub async fn remove(
     let mut changes = rows::removal_mutations(tenant, name);
     changes.extend(events::discard_pending_events(tenant, &id, count));
     let operation = format!("hl7-remove {id}");
-    let what = (AuditAction::Execute, operation.as_str(), AuditOutcome::Done);
-    let draft = gateway.draft(caller, &read_origin(gateway), gateway.facility("sources"), what);
+    let draft = gateway.draft(
+        caller,
+        &read_origin(gateway),
+        gateway.facility("sources"),
+        AuditAction::Execute,
+        operation.as_str(),
+        AuditOutcome::Done,
+    );
     gateway.runtime.record(draft, changes).await?;
     Ok(Some(()))
 }

@@ -75,7 +75,7 @@ async fn build_payload(
     let has_body = content == Content::Full && noted.method != "DELETE";
     if !has_body {
         let operation = format!("fhir-notify {}", key.resource_type);
-        read::audit_read_access(gateway, caller, (owner, &operation)).await?;
+        read::audit_read_access(gateway, caller, owner, &operation).await?;
         return Ok(if content == Content::Empty { bare } else { noted });
     }
     let alert = match alert.is_empty() {

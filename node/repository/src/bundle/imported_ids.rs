@@ -206,7 +206,7 @@ impl ForeignResources<'_> {
     async fn is_different_patient(&self, id: &str, sent: &Value) -> Result<bool, ApiError> {
         let gateway = &self.exchange.gateway;
         let patient = match resolve_patient_name(gateway, self.snapshot, id).await? {
-            NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => patient,
+            NameMatch::Found(patient) | NameMatch::NotFound(patient) => patient,
             NameMatch::Several(_) => return Ok(true),
         };
         let state = load::load::<Patient>(self.snapshot, &patient).await?.state;

@@ -325,7 +325,7 @@ impl EntryResolver<'_> {
             return Ok(format!("Patient/{key}"));
         }
         let key = match resolve_patient_name(&self.exchange.gateway, self.snapshot, &id).await? {
-            NameMatch::Somebody(patient) | NameMatch::Nobody(patient) => patient.key().to_owned(),
+            NameMatch::Found(patient) | NameMatch::NotFound(patient) => patient.key().to_owned(),
             NameMatch::Several(_) => id.clone(),
         };
         let reference = format!("Patient/{key}");

@@ -185,8 +185,8 @@ async fn resolve(
         NamedPatient::Name(name) => match resolve_patient_name(gateway, snapshot, name.expose())
             .await?
         {
-            NameMatch::Somebody(patient) => (vec![patient], true),
-            NameMatch::Nobody(patient) => (vec![patient], false),
+            NameMatch::Found(patient) => (vec![patient], true),
+            NameMatch::NotFound(patient) => (vec![patient], false),
             // A number that several authorities have assigned matches every patient who has it.
             NameMatch::Several(_) => {
                 let bearers = identifier::patients(gateway, snapshot, None, name.expose()).await?;

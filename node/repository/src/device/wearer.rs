@@ -22,7 +22,8 @@ pub(crate) fn applies(owner: &EntityId, resource_type: &str) -> bool {
 pub(crate) async fn wearer(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
-    (device, observation): (&EntityId, &Value),
+    device: &EntityId,
+    observation: &Value,
 ) -> Result<Option<EntityId>, SubmitError> {
     let known = Box::pin(gateway.runtime.cached_state::<Device>(snapshot, device)).await?;
     let state = &known.state;

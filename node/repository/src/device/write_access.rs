@@ -80,7 +80,7 @@ impl DeviceWrite {
             | Command::Read(_)
             | Command::Reattribute(_) => (AuditAction::Execute, "device-command"),
         };
-        let mut write = Self::new(device, (action, operation), BTreeSet::new());
+        let mut write = Self::new(device, action, operation, BTreeSet::new());
         let writer = Writer::of(gateway, caller);
         let is_report = writer == Writer::SendingSystem && action == AuditAction::Create;
         if writer == Writer::Unchecked || is_report {
@@ -110,16 +110,18 @@ impl DeviceWrite {
         origin: &Origin,
         device: &EntityId,
         patients: BTreeSet<EntityId>,
-        what: (AuditAction, &str),
+        action: AuditAction,
+        operation: &str,
     ) -> Result<Self, SubmitError> {
-        let write = Self::new(device, what, patients);
+        let write = Self::new(device, action, operation, patients);
         write.decide(gateway, caller, origin, None).await?;
         Ok(write)
     }
 
     fn new(
         device: &EntityId,
-        (action, operation): (AuditAction, &str),
+        action: AuditAction,
+        operation: &str,
         patients: BTreeSet<EntityId>,
     ) -> Self {
         let (device, operation) = (device.clone(), operation.to_owned());
@@ -142,16 +144,14 @@ impl DeviceWrite {
         let snapshot = RenewedSnapshot::begin(runtime).await?;
         for patient in &self.patients {
             let known = Box::pin(runtime.cached_state::<Patient>(&snapshot, patient)).await?;
-            let record = (patient, &known.state);
-            if runtime.may_read::<Patient>(request, record, operation)
-                && runtime.may_change::<Patient>(request, record, (action, operation))
+            if runtime.may_read::<Patient>(request, patient, &known.state, operation)
+                && runtime.may_change::<Patient>(request, patient, &known.state, action, operation)
             {
                 continue;
             }
-            let what = (action, operation, AuditOutcome::Denied(ErrorCode::AccessDenied));
-            runtime
-                .record(gateway.draft(caller, origin, patient.clone(), what), Vec::new())
-                .await?;
+            let outcome = AuditOutcome::Denied(ErrorCode::AccessDenied);
+            let draft = gateway.draft(caller, origin, patient.clone(), action, operation, outcome);
+            runtime.record(draft, Vec::new()).await?;
             let (code, reason) = if named == Some(patient) {
                 Patient::UNKNOWN
             } else {
@@ -175,8 +175,14 @@ impl DeviceWrite {
         if self.patients.is_empty() {
             return Ok(());
         }
-        let what = (self.action, self.operation.as_str(), AuditOutcome::Done);
-        let draft = gateway.draft(caller, origin, self.device.clone(), what);
+        let draft = gateway.draft(
+            caller,
+            origin,
+            self.device.clone(),
+            self.action,
+            self.operation.as_str(),
+            AuditOutcome::Done,
+        );
         Box::pin(gateway.runtime.record_touching(draft, &self.patients)).await
     }
 }

@@ -46,7 +46,8 @@ pub(crate) fn shared_row(patient: &EntityId, digest: MessageDigest) -> Mutation 
 pub(crate) async fn of_version(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
-    (home, meta): (&EntityId, &ResourceMeta),
+    home: &EntityId,
+    meta: &ResourceMeta,
     patient: &EntityId,
 ) -> Result<Option<Message>, SubmitError> {
     let Some(digest) = digest_of(snapshot, home, meta).await? else { return Ok(None) };

@@ -285,8 +285,8 @@ async fn resolve(
     for Embedded { person, names, id } in mentions.embedded {
         embedded_names.extend(names.iter().cloned());
         match find_embedded_patient(gateway, snapshot, person, id).await? {
-            Some(NameMatch::Somebody(patient)) => patients.add(patient, names),
-            Some(NameMatch::Nobody(record)) => {
+            Some(NameMatch::Found(patient)) => patients.add(patient, names),
+            Some(NameMatch::NotFound(record)) => {
                 patients.absent.entry(record).or_default().extend(names);
             }
             Some(NameMatch::Several(_)) | None => patients.has_unresolved = true,
@@ -300,7 +300,7 @@ async fn resolve(
             let person = json!({ "identifier": [{ "system": system, "value": value }] });
             find_by_identifiers(gateway, snapshot, &DescribedPatient::of(&person)).await?
         } else if let Some(id) = reference.id() {
-            let (NameMatch::Somebody(one) | NameMatch::Nobody(one) | NameMatch::Several(one)) =
+            let (NameMatch::Found(one) | NameMatch::NotFound(one) | NameMatch::Several(one)) =
                 resolve_patient_name(gateway, snapshot, id).await?;
             Some(one)
         } else {
@@ -336,11 +336,11 @@ async fn find_embedded_patient(
 ) -> Result<Option<NameMatch>, SubmitError> {
     let described = DescribedPatient::of(person);
     if let Some(patient) = find_by_identifiers(gateway, snapshot, &described).await? {
-        return Ok(Some(NameMatch::Somebody(patient)));
+        return Ok(Some(NameMatch::Found(patient)));
     }
     let Some(id) = id else { return Ok(None) };
     let named = resolve_patient_name(gateway, snapshot, id).await?;
-    let NameMatch::Somebody(patient) = &named else { return Ok(Some(named)) };
+    let NameMatch::Found(patient) = &named else { return Ok(Some(named)) };
     let conflict =
         described.verify(gateway, snapshot, patient, Intent::Reference, &|_| false).await?;
     Ok(conflict.is_none().then_some(named))

@@ -91,7 +91,7 @@ impl<'a> Versions<'a> {
         snapshot: &dyn Snapshot,
     ) -> Result<Option<StoredResource>, SubmitError> {
         let address = (self.key.resource_type.as_str(), self.key.id.as_str());
-        let found = query::versions(snapshot, self.owner, address, (self.below, 1)).await?.pop();
+        let found = query::versions(snapshot, self.owner, address, self.below, 1).await?.pop();
         self.below = found.as_ref().map(|one| one.meta.version).or(self.below);
         Ok(found)
     }

@@ -115,8 +115,14 @@ impl Decision {
         if let Some(patient) = self.refused_by {
             let operation = operation(key);
             let denied = AuditOutcome::Denied(ErrorCode::AccessDenied);
-            let what = (AuditAction::Read, operation.as_str(), denied);
-            let draft = gateway.draft(caller, &read_origin(gateway), patient, what);
+            let draft = gateway.draft(
+                caller,
+                &read_origin(gateway),
+                patient,
+                AuditAction::Read,
+                operation.as_str(),
+                denied,
+            );
             gateway.audit_access_once(caller, draft).await?;
         } else if let Some(disclosure) = self.disclosure {
             Box::pin(disclosure.release(())).await?.into_inner();

@@ -280,7 +280,8 @@ impl Scopes {
     /// Fails with 403 after auditing the denial, or like [`Scopes::permits`].
     pub async fn check(
         &self,
-        (owner, resource): (&EntityId, &Value),
+        owner: &EntityId,
+        resource: &Value,
         actions: Actions,
     ) -> Result<(), ApiError> {
         match self.permits(owner, resource, actions).await? {

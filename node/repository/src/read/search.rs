@@ -149,14 +149,14 @@ pub async fn search_in(
     let (gateway, caller) = (searcher.gateway, searcher.caller);
     let name = scope.searched().unwrap_or("Bundle");
     let operation = format!("fhir-search {name}");
-    let place = (gateway.directory(name), operation.as_str());
+    let place = gateway.directory(name);
     let mut query = normalise::parse(searcher, scope.searched(), pairs).await?;
     let mut library = SearchLoader::open(searcher).await?;
     Box::pin(library.check_scopes(scope, &mut query)).await?;
     let log_reader = Box::pin(audit_log::Reader::of_search(searcher, scope)).await?;
     match &log_reader {
         Some(reader) => reader.check(gateway, caller).await?,
-        None => check_purpose(gateway, caller, place.clone()).await?,
+        None => check_purpose(gateway, caller, place.clone(), operation.as_str()).await?,
     }
     normalise::resolve_patient_names(&library, &mut query).await?;
     library.dates = normalise::dates(&query);
@@ -183,7 +183,7 @@ pub async fn search_in(
     }
     if searcher.has_no_audited_owner() {
         // An empty result also discloses information, so it is audited.
-        audit_empty_result(gateway, caller, place).await?;
+        audit_empty_result(gateway, caller, place, operation.as_str()).await?;
     }
     found
 }

@@ -115,17 +115,17 @@ pub(crate) async fn may_see(
     Ok(match owner.kind() {
         EntityKind::Patient => {
             let state = load::load::<Patient>(snapshot, owner).await?.state;
-            let labels = runtime.withheld_labels::<Patient>(request, (owner, &state));
-            runtime.may_read::<Patient>(request, (owner, &state), &operation)
+            let labels = runtime.withheld_labels::<Patient>(request, owner, &state);
+            runtime.may_read::<Patient>(request, owner, &state, &operation)
                 && !Withheld::of(&state, &labels).hides(key)
         }
         EntityKind::Device => {
             let state = state::<Device>(snapshot, owner).await?;
-            runtime.may_read::<Device>(request, (owner, &state), &operation)
+            runtime.may_read::<Device>(request, owner, &state, &operation)
         }
         EntityKind::Facility => {
             let state = state::<Facility>(snapshot, owner).await?;
-            runtime.may_read::<Facility>(request, (owner, &state), &operation)
+            runtime.may_read::<Facility>(request, owner, &state, &operation)
         }
     })
 }

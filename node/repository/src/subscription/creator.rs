@@ -45,11 +45,15 @@ pub(crate) async fn may_manage(
     id: &str,
 ) -> Result<bool, SubmitError> {
     let creator = creator(snapshot, &gateway.tenant, id).await?;
-    let sessions = (&gateway.facility("sessions"), "subscriptions");
     Ok(creator.is_none_or(|creator| creator == caller.principal)
         || caller.authority == Authority::Internal
         || (gateway.security.is_some()
-            && gateway.is_allowed(caller, AuditAction::Execute, sessions)))
+            && gateway.is_allowed(
+                caller,
+                AuditAction::Execute,
+                &gateway.facility("sessions"),
+                "subscriptions",
+            )))
 }
 
 /// Denies an update by anyone but the creator.
@@ -84,9 +88,15 @@ pub(crate) async fn plan_delete(
 
 async fn denied(exchange: &Exchange, action: AuditAction, operation: &str) -> ApiError {
     let (gateway, code) = (&exchange.gateway, ErrorCode::AccessDenied);
-    let (what, directory) =
-        ((action, operation, AuditOutcome::Denied(code)), gateway.directory(SUBSCRIPTION));
-    let draft = gateway.draft(&exchange.caller, &exchange.origin(""), directory, what);
+    let (outcome, directory) = (AuditOutcome::Denied(code), gateway.directory(SUBSCRIPTION));
+    let draft = gateway.draft(
+        &exchange.caller,
+        &exchange.origin(""),
+        directory,
+        action,
+        operation,
+        outcome,
+    );
     match gateway.runtime.record(draft, Vec::new()).await {
         Ok(()) => ApiError::new(code, "the subscription belongs to another user"),
         Err(error) => error.into(),

@@ -149,7 +149,7 @@ pub async fn patch_match(
         return Err(ApiError::new(ErrorCode::FhirNotFound, reason));
     };
     let key = ResourceKey { resource_type: resource_type.to_owned(), id };
-    Box::pin(patch(exchange, key, (changes, if_match))).await
+    Box::pin(patch(exchange, key, changes, if_match)).await
 }
 
 /// Atomically deletes the resources that match the condition: at most one, or as many as `_count`

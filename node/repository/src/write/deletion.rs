@@ -66,14 +66,14 @@ async fn plan_removal(
         address::claim(&owner.entity, address, Some(&holder))?;
     let (mut companions, mut follow_ups) = (Vec::new(), Vec::new());
     if let Some((owner, former)) = former {
-        let versions = (Some((&owner, &former)), None);
-        follow_ups = writes::check(exchange, snapshot, WriteMode::Delete, versions).boxed().await?;
-        let checked = device_wearers::check_write(exchange, snapshot, WriteMode::Delete, versions);
+        let old = Some((&owner, &former));
+        follow_ups =
+            writes::check(exchange, snapshot, WriteMode::Delete, old, None).boxed().await?;
+        let checked = device_wearers::check_write(exchange, snapshot, WriteMode::Delete, old, None);
         follow_ups.extend(checked.boxed().await?);
         follow_ups.extend(device_values::withdrawal(exchange, &owner, &former));
         rows.extend(search_index::cleared_rows(&owner, &former));
-        let versions = (None, Some(&former));
-        companions = telemedicine::companions(exchange, snapshot, versions).await?;
+        companions = telemedicine::companions(exchange, snapshot, None, Some(&former)).await?;
     }
     if key.resource_type == SUBSCRIPTION {
         rows.extend(creator::plan_delete(exchange, snapshot, &key.id).boxed().await?);

@@ -140,7 +140,8 @@ impl DerivedWriter {
     pub async fn plan(
         &self,
         snapshot: &dyn Snapshot,
-        (owner, body): (&EntityId, Value),
+        owner: &EntityId,
+        body: Value,
         known_version: u64,
     ) -> Result<DerivedWrite, ApiError> {
         let mut planned = self.validate_and_plan(snapshot, body, Some(known_version)).await?;

@@ -27,7 +27,8 @@ pub(crate) async fn check_write(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
     mode: WriteMode,
-    (former, new): (Version<'_>, Version<'_>),
+    former: Version<'_>,
+    new: Version<'_>,
 ) -> Result<Vec<FollowUp>, SubmitError> {
     let Some((_, resource)) = new.or(former) else { return Ok(Vec::new()) };
     let resource_type = resource["resourceType"].as_str().unwrap_or_default();
@@ -36,14 +37,14 @@ pub(crate) async fn check_write(
     }
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     let (mut device, mut patients) = (None, BTreeSet::new());
-    for version in [former, new].into_iter().flatten() {
-        if applies(version.0, resource_type) && Writer::of(gateway, caller) == Writer::User {
-            patients.extend(wearer(gateway, snapshot, version).await?);
-            device = Some(version.0);
+    for (owner, resource) in [former, new].into_iter().flatten() {
+        if applies(owner, resource_type) && Writer::of(gateway, caller) == Writer::User {
+            patients.extend(wearer(gateway, snapshot, owner, resource).await?);
+            device = Some(owner);
         }
     }
     let Some(device) = device else { return Ok(Vec::new()) };
-    let what = match mode {
+    let (action, operation) = match mode {
         WriteMode::Create => (AuditAction::Create, "fhir-create Observation"),
         WriteMode::Delete => (AuditAction::Delete, "fhir-delete Observation"),
         WriteMode::Update | WriteMode::Transfer { .. } => {
@@ -52,7 +53,8 @@ pub(crate) async fn check_write(
     };
     let origin = exchange.origin("");
     let write =
-        DeviceWrite::check_resource(gateway, caller, &origin, device, patients, what).await?;
+        DeviceWrite::check_resource(gateway, caller, &origin, device, patients, action, operation)
+            .await?;
     Ok(vec![FollowUp::AuditWearers(write)])
 }
 

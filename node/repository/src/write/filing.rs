@@ -217,7 +217,7 @@ async fn move_version(
     {
         before.extend(rows::removal(patient, &placeholder));
     }
-    match messages::of_version(gateway, snapshot, (home, &stored.meta), patient).await? {
+    match messages::of_version(gateway, snapshot, home, &stored.meta, patient).await? {
         Some(message) if message.is_exclusive => {
             gateway.runtime.archive(Some(patient), &message.content).await?;
             before.extend(message.removal);

@@ -56,8 +56,14 @@ impl SharedWrite {
         origin: &Origin,
     ) -> Result<(), SubmitError> {
         let (gateway, (action, operation)) = (&exchange.gateway, self.audit_operation());
-        let what = (action, operation.as_str(), AuditOutcome::Done);
-        let draft = gateway.draft(&exchange.caller, origin, home(gateway, &self.key), what);
+        let draft = gateway.draft(
+            &exchange.caller,
+            origin,
+            home(gateway, &self.key),
+            action,
+            operation.as_str(),
+            AuditOutcome::Done,
+        );
         gateway.runtime.record_touching(draft, &self.patients).await
     }
 
@@ -65,8 +71,15 @@ impl SharedWrite {
     async fn deny(&self, exchange: &Exchange, entity: &EntityId, reason: &str) -> ApiError {
         let Exchange { gateway, caller, .. } = exchange;
         let ((action, operation), code) = (self.audit_operation(), ErrorCode::AccessDenied);
-        let what = (action, operation.as_str(), AuditOutcome::Denied(code));
-        let draft = gateway.draft(caller, &exchange.origin(""), entity.clone(), what);
+        let denied = AuditOutcome::Denied(code);
+        let draft = gateway.draft(
+            caller,
+            &exchange.origin(""),
+            entity.clone(),
+            action,
+            operation.as_str(),
+            denied,
+        );
         match gateway.runtime.record(draft, Vec::new()).await {
             Ok(()) => ApiError::new(code, reason),
             Err(error) => error.into(),
@@ -82,8 +95,9 @@ impl SharedWrite {
         let Exchange { gateway, caller, .. } = exchange;
         let (action, operation) = self.audit_operation();
         let known = gateway.runtime.cached_state::<Patient>(snapshot, patient).await?;
-        let (record, what) = ((patient, &known.state), (action, operation.as_str()));
-        if gateway.runtime.may_change::<Patient>(caller.access_request(), record, what) {
+        let request = caller.access_request();
+        if gateway.runtime.may_change::<Patient>(request, patient, &known.state, action, &operation)
+        {
             return Ok(());
         }
         Err(self.deny(exchange, patient, "no policy allows this").await)
@@ -131,7 +145,7 @@ impl SharedWrite {
         // attaching the Binary would disclose its content to that patient.
         let types = [self.key.resource_type.as_str()];
         let is_confined = exchange.scopes().only_records(&types, "cu").is_some();
-        let reading = Disclosure::new(gateway, caller, (record.clone(), "fhir-read Binary"));
+        let reading = Disclosure::new(gateway, caller, record.clone(), "fhir-read Binary");
         let could_gain = is_confined
             || (!is_system(exchange) && reading.check(snapshot, record).await?.is_some());
         if could_gain && !may_see_version(gateway, snapshot, caller, &owner, binary, 0).await? {
@@ -158,7 +172,8 @@ pub(crate) async fn check(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
     mode: WriteMode,
-    (former, new): (Version<'_>, Version<'_>),
+    former: Version<'_>,
+    new: Version<'_>,
 ) -> Result<Vec<FollowUp>, ApiError> {
     let Some((_, resource)) = new.or(former) else { return Ok(Vec::new()) };
     let mut write = SharedWrite { key: key_of(resource), mode, patients: Vec::new() };
@@ -243,8 +258,15 @@ async fn check_visible(
         return Ok(());
     }
     let (action, operation) = SharedWrite { key, mode, patients: Vec::new() }.audit_operation();
-    let what = (action, operation.as_str(), AuditOutcome::Denied(ErrorCode::AccessDenied));
-    let draft = gateway.draft(caller, &exchange.origin(""), owner.clone(), what);
+    let denied = AuditOutcome::Denied(ErrorCode::AccessDenied);
+    let draft = gateway.draft(
+        caller,
+        &exchange.origin(""),
+        owner.clone(),
+        action,
+        operation.as_str(),
+        denied,
+    );
     gateway.runtime.record(draft, Vec::new()).await?;
     Err(ApiError::new(ErrorCode::FhirNotFound, "there is no such resource"))
 }

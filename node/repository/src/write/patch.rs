@@ -320,10 +320,10 @@ pub(crate) async fn plan_patch(
     let (gateway, caller) = (&exchange.gateway, &exchange.caller);
     check_read(gateway, caller, &before.owner, &before.key, Some(before.version)).await?;
     let is_returned = !prefix.is_empty() && exchange.prefer == Some(Prefer::Representation);
-    let (scopes, stored) = (exchange.scopes(), (&before.owner, &before.resource));
-    scopes.check(stored, "u").await?;
+    let scopes = exchange.scopes();
+    scopes.check(&before.owner, &before.resource, "u").await?;
     if is_returned || patch.reads() {
-        scopes.check(stored, READ).await?;
+        scopes.check(&before.owner, &before.resource, READ).await?;
     }
     if !crate::read::guard::is_fully_visible(
         gateway,
@@ -390,7 +390,8 @@ pub(crate) async fn plan_patch(
 pub async fn patch(
     exchange: &Exchange,
     key: ResourceKey,
-    (patch, if_match): (&Patch, Option<u64>),
+    patch: &Patch,
+    if_match: Option<u64>,
 ) -> Result<WriteResult, ApiError> {
     let operation = format!("fhir-patch {}", key.resource_type);
     for _ in 0..CONFLICT_ATTEMPTS_MAX {

@@ -192,9 +192,10 @@ pub(crate) async fn plan_write(
         preconditions.push(claim.precondition);
     }
     rows.extend(linked::index_rows(&owner, resource.value(), &exchange.base_url));
-    let versions = (before, Some((&owner, resource.value())));
-    let mut follow_ups = writes::check(exchange, snapshot, request.mode, versions).boxed().await?;
-    let wearer_checks = device_wearers::check_write(exchange, snapshot, request.mode, versions);
+    let new = Some((&owner, resource.value()));
+    let mut follow_ups =
+        writes::check(exchange, snapshot, request.mode, before, new).boxed().await?;
+    let wearer_checks = device_wearers::check_write(exchange, snapshot, request.mode, before, new);
     follow_ups.extend(wearer_checks.boxed().await?);
     follow_ups.extend(follow_up::of(exchange, snapshot, &facts, &owner, &request).await?);
     if let Some(stay) = &mut facts.encounter {
@@ -206,8 +207,8 @@ pub(crate) async fn plan_write(
         let prepared = patient::prepare(exchange, snapshot, &owner, former, &request, patch);
         number_claims = prepared.boxed().await?;
     }
-    let versions = (Some(request.resource.value()), former);
-    let companions = telemedicine::companions(exchange, snapshot, versions).await?;
+    let new = Some(request.resource.value());
+    let companions = telemedicine::companions(exchange, snapshot, new, former).await?;
     let write = write(exchange, &request, &mut facts, &owner);
     let planned = PlannedWrite {
         index: request.index,

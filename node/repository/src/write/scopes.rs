@@ -77,12 +77,12 @@ pub(crate) async fn check_content(
         WriteMode::Create | WriteMode::Update | WriteMode::Transfer { .. } => "cu",
     };
     if let Some(former) = &former {
-        scopes.check((former_owner, former), actions).await?;
+        scopes.check(former_owner, former, actions).await?;
     }
     if mode != WriteMode::Delete {
         let content = schema_budget::json::parse_unchecked(planned.write.body.expose());
         let content = content.map_err(|_| SubmitError::Damaged { place: "body".to_owned() })?;
-        scopes.check((&planned.owner, &content), actions).await?;
+        scopes.check(&planned.owner, &content, actions).await?;
     }
     // The commit must replace the version that was checked, or the write is planned again.
     let is_pinned = planned.write.if_match.is_some()

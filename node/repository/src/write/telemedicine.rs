@@ -60,7 +60,8 @@ pub(crate) fn with_computed_elements(resource: &Resource) -> Option<Resource> {
 pub(crate) async fn companions(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,
-    (resource, former): (Option<&Value>, Option<&Value>),
+    resource: Option<&Value>,
+    former: Option<&Value>,
 ) -> Result<Vec<PlannedWrite>, ApiError> {
     let Some(either) = resource.or(former) else { return Ok(Vec::new()) };
     let writes = match either["resourceType"].as_str() {

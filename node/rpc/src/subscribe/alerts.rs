@@ -189,8 +189,11 @@ impl AlertSource {
         let runtime = &self.service.gateway.runtime;
         let snapshot = runtime.snapshot().await?;
         let known = Box::pin(runtime.cached_state::<Patient>(&*snapshot, &found.patient)).await?;
-        let record = (&found.patient, &known.state);
-        let labels = runtime.withheld_labels::<Patient>(self.caller.access_request(), record);
+        let labels = runtime.withheld_labels::<Patient>(
+            self.caller.access_request(),
+            &found.patient,
+            &known.state,
+        );
         let withheld = Withheld::of(&known.state, &labels);
         let reduced = (!withheld.is_empty()).then(|| withheld.without(&known.state));
         let (request, patient) = (self.caller.access_request(), &found.patient);

@@ -43,7 +43,7 @@ fn guarded() -> (World, String) {
     let (token_address, tenant) = ("medulla".to_owned(), TenantId::new("t1"));
     let site = Site { session_key: [7; 32], token_address, tenant };
     let outside = (world.clock.clone(), Arc::new(SeededRng::new(5)));
-    let security = Security::new(directory, site, (outside.0, outside.1)).unwrap();
+    let security = Security::new(directory, site, outside.0, outside.1).unwrap();
     let authority = Authority::new(VALID).unwrap();
     let own = authority.issue(&["127.0.0.1".to_owned()], CertificateUse::Server, VALID).unwrap();
     let files = ServerFiles {

@@ -9,20 +9,19 @@ use std::sync::Arc;
 use node_rpc::peer::{PeerSecurity, TlsFiles};
 use node_rpc::secured::SecuredConfig;
 use schema_env::real::{RealClock, TcpNetwork};
-use schema_env::{Clock, Network};
 
 use crate::peer::world::{Authority, soon, until};
 
 fn config(files: TlsFiles) -> SecuredConfig {
-    SecuredConfig::new(PeerSecurity::MutualTls(files), outside())
+    config_with(PeerSecurity::MutualTls(files))
 }
 
 fn plaintext() -> SecuredConfig {
-    SecuredConfig::new(PeerSecurity::InsecureDevelopment, outside())
+    config_with(PeerSecurity::InsecureDevelopment)
 }
 
-fn outside() -> (Arc<dyn Clock>, Arc<dyn Network>) {
-    (Arc::new(RealClock::new()), Arc::new(TcpNetwork))
+fn config_with(security: PeerSecurity) -> SecuredConfig {
+    SecuredConfig::new(security, Arc::new(RealClock::new()), Arc::new(TcpNetwork))
 }
 
 type Metrics = Arc<dyn Fn() -> Vec<(String, u64)> + Send + Sync>;

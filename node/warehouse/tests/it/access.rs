@@ -118,7 +118,7 @@ impl Hospital {
         let (clock, tenant) = (Arc::new(RealClock::new()), node.gateway.tenant.clone());
         let site = Site { session_key: [9; 32], token_address: "here".to_owned(), tenant };
         let directory = Directory { account: accounts.clone(), ..Directory::default() };
-        let security = Security::new(directory, site, (clock.clone(), Arc::new(SeededRng::new(5))));
+        let security = Security::new(directory, site, clock.clone(), Arc::new(SeededRng::new(5)));
         let security = Arc::new(security.unwrap());
         let log_in = |((name, ..), account): ((&'static str, _, _), &Account)| {
             let seconds = u64::try_from(clock.wall_unix_micros() / 1_000_000).unwrap();
@@ -133,7 +133,7 @@ impl Hospital {
         Self { node, tokens }
     }
 
-    async fn send(&self, (who, purpose): (&str, &str), path: &str, body: &Value) -> (u16, Value) {
+    async fn send(&self, who: &str, purpose: &str, path: &str, body: &Value) -> (u16, Value) {
         let request = Request::builder()
             .method(if body.is_null() { "GET" } else { "POST" })
             .uri(path)
@@ -146,8 +146,9 @@ impl Hospital {
         (status, serde_json::from_slice(&bytes).unwrap_or_default())
     }
 
-    async fn rows(&self, caller: (&str, &str), query: &str) -> Value {
-        let (status, answer) = self.send(caller, "/api/v1/sql", &json!({ "query": query })).await;
+    async fn rows(&self, who: &str, purpose: &str, query: &str) -> Value {
+        let (status, answer) =
+            self.send(who, purpose, "/api/v1/sql", &json!({ "query": query })).await;
         assert_eq!(status, 200, "{query}: {answer}");
         answer["rows"].clone()
     }
@@ -182,23 +183,26 @@ async fn no_query_returns_a_patient_who_denies_the_caller_access() {
             "SELECT count(*) FROM person p WHERE EXISTS \
              (SELECT 1 FROM view_condition c WHERE c.patient_key = p.patient_key)",
         ] {
-            let all = hospital.rows(("dana", purpose), query).await[0][0].as_u64().unwrap();
-            let visible = hospital.rows(("rex", purpose), query).await;
+            let all = hospital.rows("dana", purpose, query).await[0][0].as_u64().unwrap();
+            let visible = hospital.rows("rex", purpose, query).await;
             assert_eq!(visible, json!([[all.saturating_sub(1)]]), "{query}");
             assert!(all == 8 || query.contains("omop"), "{query}");
         }
     }
-    let rex = ("rex", "TREAT");
     for shape in tables::all().into_iter().filter(|shape| shape.protection.is_per_patient()) {
         let query = format!("SELECT row_key FROM {} WHERE patient_key = '{key}'", shape.name);
-        assert_eq!(hospital.rows(rex, &query).await, json!([]), "{query}");
+        assert_eq!(hospital.rows("rex", "TREAT", &query).await, json!([]), "{query}");
     }
     let failing = "SELECT count(*) FROM observation WHERE 1 / (CAST(value AS INT) - 60) > 5";
-    assert_eq!(hospital.rows(rex, failing).await, json!([[0]]), "an error would reveal the value");
+    assert_eq!(
+        hospital.rows("rex", "TREAT", failing).await,
+        json!([[0]]),
+        "an error would reveal the value"
+    );
     let internal = json!({ "query": "SELECT * FROM patient_access" });
-    assert_eq!(hospital.send(rex, "/api/v1/sql", &internal).await.0, 400);
+    assert_eq!(hospital.send("rex", "TREAT", "/api/v1/sql", &internal).await.0, 400);
     let quoting = json!({ "query": "SELECT CAST(family AS INT) FROM patient" });
-    let (status, error) = hospital.send(rex, "/api/v1/sql", &quoting).await;
+    let (status, error) = hospital.send("rex", "TREAT", "/api/v1/sql", &quoting).await;
     assert!(status == 400 && !error.to_string().contains("Name"), "{error}");
 }
 
@@ -216,7 +220,7 @@ async fn consent_denial_applies_to_merged_records_and_earlier_versions() {
     let hospital = Hospital::secure(node);
     let earlier = json!({ "query": names["query"], "version": before["version"] });
     for query in [&names, &earlier] {
-        let (_, answer) = hospital.send(("rex", "TREAT"), "/api/v1/sql", query).await;
+        let (_, answer) = hospital.send("rex", "TREAT", "/api/v1/sql", query).await;
         assert_eq!(answer["rows"], json!([["Name1"], ["Name2"]]), "{answer}");
     }
 }
@@ -231,28 +235,28 @@ async fn labelled_rows_need_the_role() {
         ("SELECT count(*) FROM omop_measurement WHERE value_as_number > 1000", 0),
     ] {
         for purpose in ["TREAT", "HOPERAT"] {
-            let rows = hospital.rows(("dana", purpose), query).await;
+            let rows = hospital.rows("dana", purpose, query).await;
             assert_eq!(rows, json!([[unlabelled]]), "{query}");
-            let rows = hospital.rows(("lena", purpose), query).await;
+            let rows = hospital.rows("lena", purpose, query).await;
             assert_eq!(rows, json!([[unlabelled + 1]]), "{query}");
         }
     }
     let messages = "SELECT count(DISTINCT patient_key) FROM raw_message";
-    assert_eq!(hospital.rows(("dana", "TREAT"), messages).await, json!([[7]]));
+    assert_eq!(hospital.rows("dana", "TREAT", messages).await, json!([[7]]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn research_omits_opt_outs_and_labels() {
     let hospital = Hospital::secure(filled().await);
     let query = "SELECT count(*), sum(value) FROM observation";
-    assert_eq!(hospital.rows(("rita", "HRESCH"), query).await, json!([[7, 447.0]]));
+    assert_eq!(hospital.rows("rita", "HRESCH", query).await, json!([[7, 447.0]]));
     let coverage = json!({ "query": "SELECT count(*) FROM view_coverage" });
-    assert_eq!(hospital.send(("rita", "HRESCH"), "/api/v1/sql", &coverage).await.0, 403);
+    assert_eq!(hospital.send("rita", "HRESCH", "/api/v1/sql", &coverage).await.0, 403);
     assert_eq!(hospital.trails().await, [0; 8]);
-    let (_, listed) = hospital.send(("rita", "HRESCH"), "/api/v1/sql/tables", &Value::Null).await;
+    let (_, listed) = hospital.send("rita", "HRESCH", "/api/v1/sql/tables", &Value::Null).await;
     for table in listed["tables"].as_array().unwrap() {
         let query = format!("SELECT count(*) FROM {}", table["name"].as_str().unwrap());
-        hospital.rows(("rita", "HRESCH"), &query).await;
+        hospital.rows("rita", "HRESCH", &query).await;
     }
 }
 
@@ -274,7 +278,7 @@ async fn a_caller_with_a_facility_reads_only_its_patients() {
     let hospital = Hospital::secure(node);
     let query = "SELECT family FROM patient WHERE family LIKE 'Of%' OR family = 'Name2' ORDER BY 1";
     for purpose in ["TREAT", "HOPERAT"] {
-        assert_eq!(hospital.rows(("sam", purpose), query).await, json!([["Name2"], ["OfSOUTH"]]));
+        assert_eq!(hospital.rows("sam", purpose, query).await, json!([["Name2"], ["OfSOUTH"]]));
     }
 }
 
@@ -322,7 +326,7 @@ async fn returned_rows_are_in_the_trails_of_their_patients_aud_1() {
     ];
     for (query, expected) in cases {
         let before = hospital.trails().await;
-        hospital.rows(("dana", "TREAT"), query).await;
+        hospital.rows("dana", "TREAT", query).await;
         let after = hospital.trails().await;
         let recorded: Vec<usize> = (0..8).filter(|at| after[*at] > before[*at]).collect();
         if query.contains("RECURSIVE") {
@@ -351,7 +355,7 @@ async fn a_cohort_returns_only_what_its_query_would() {
         ("rex", "TREAT", &["Patient/p3"]),
         ("nick", "TREAT", &[]),
     ] {
-        let (_, found) = hospital.send((who, purpose), "/fhir/Group", &Value::Null).await;
+        let (_, found) = hospital.send(who, purpose, "/fhir/Group", &Value::Null).await;
         let text = found["entry"].to_string();
         let words = ["load", "Patient/p0", "Patient/p2", "Patient/p3", "select 4711"];
         let visible = words.into_iter().filter(|word| text.contains(word));
@@ -359,7 +363,7 @@ async fn a_cohort_returns_only_what_its_query_would() {
         assert_eq!(visible, expected, "{who}: {found}");
     }
     let members = "SELECT patient_id FROM view_group_member ORDER BY 1";
-    assert_eq!(hospital.rows(("rex", "TREAT"), members).await, json!([["p3"]]));
+    assert_eq!(hospital.rows("rex", "TREAT", members).await, json!([["p3"]]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -376,12 +380,12 @@ async fn the_members_of_a_labelled_group_need_the_role() {
     assert!(node.send("DELETE", "/fhir/Group/gone", "TREAT", &Value::Null).await.0 < 300);
     let hospital = Hospital::secure(node);
     for purpose in ["TREAT", "HOPERAT"] {
-        assert_eq!(hospital.rows(("dana", purpose), query).await, json!([["open", 2]]));
+        assert_eq!(hospital.rows("dana", purpose, query).await, json!([["open", 2]]));
         let all = json!([["closed", 2], ["open", 2]]);
-        assert_eq!(hospital.rows(("lena", purpose), query).await, all);
+        assert_eq!(hospital.rows("lena", purpose, query).await, all);
     }
     let earlier = json!({ "query": query, "version": before["version"] });
-    let (_, answer) = hospital.send(("dana", "TREAT"), "/api/v1/sql", &earlier).await;
+    let (_, answer) = hospital.send("dana", "TREAT", "/api/v1/sql", &earlier).await;
     assert_eq!(answer["rows"], json!([["open", 2]]), "{answer}");
 }
 
@@ -417,9 +421,9 @@ async fn a_labelled_encounter_is_withheld_consistently_in_every_table() {
         ("omop_condition_occurrence WHERE condition_source_value LIKE '%75544000%'", 1),
     ] {
         let query = format!("SELECT count(*) FROM {rows}");
-        assert_eq!(hospital.rows(("lena", "TREAT"), &query).await, json!([[count]]), "{query}");
-        assert_eq!(hospital.rows(("dana", "TREAT"), &query).await, json!([[0]]), "{query}");
+        assert_eq!(hospital.rows("lena", "TREAT", &query).await, json!([[count]]), "{query}");
+        assert_eq!(hospital.rows("dana", "TREAT", &query).await, json!([[0]]), "{query}");
     }
     let weights = "SELECT count(*) FROM observation WHERE code = '29463-7'";
-    assert_eq!(hospital.rows(("dana", "TREAT"), weights).await, json!([[8]]));
+    assert_eq!(hospital.rows("dana", "TREAT", weights).await, json!([[8]]));
 }

@@ -191,8 +191,8 @@ pub(crate) fn written(text: &str) -> (TempDir, Expected) {
 fn write(folder: &Path, views: Vec<ViewTable>, changes: BTreeMap<String, TableChange>) {
     let files = Files::new(std::sync::Arc::new(schema_env::real::RealDisk), folder);
     let shapes = tables::all().into_iter().chain(views.into_iter().map(|view| view.shape));
-    let now = (&schema_env::real::RealRng as _, hour(0, 0));
-    let mut lake = Lake::open(files, shapes.collect(), now, 24).unwrap();
+    let mut lake =
+        Lake::open(files, shapes.collect(), &schema_env::real::RealRng, hour(0, 0), 24).unwrap();
     lake.begin(Plan { number: 1, version: 100, ..Plan::default() }).unwrap();
     lake.write(changes, hour(0, 1)).unwrap();
 }

@@ -45,7 +45,7 @@ pub(crate) fn row(
 
 pub(crate) fn open(folder: &Path) -> Lake {
     let files = Files::new(Arc::new(RealDisk), folder);
-    Lake::open(files, tables::all(), (&RealRng, hour(0, 0)), 24 * 7).unwrap()
+    Lake::open(files, tables::all(), &RealRng, hour(0, 0), 24 * 7).unwrap()
 }
 
 /// Writes rows as one batch at a version of the store.

@@ -37,7 +37,7 @@ pub fn check(evidence: &Evidence) -> Findings {
         }
     }
     for (shard, (epoch, owner)) in &evidence.durable.owners {
-        fence.end(&mut judge, *shard, (*epoch, owner));
+        fence.end(&mut judge, *shard, *epoch, owner);
     }
     judge.done()
 }
@@ -93,12 +93,20 @@ impl<'a> ShardClaims<'a> {
         }
     }
 
-    fn end(&self, judge: &mut PropertyFindings, shard: ShardId, stored: (Epoch, &str)) {
+    fn end(
+        &self,
+        judge: &mut PropertyFindings,
+        shard: ShardId,
+        stored_epoch: Epoch,
+        stored_owner: &str,
+    ) {
         if let Some((epoch, owner, _)) = self.newest.get(&shard)
-            && (*epoch, *owner) != stored
+            && (*epoch, *owner) != (stored_epoch, stored_owner)
         {
-            let detail =
-                format!("shard {}: the owner row has {}, last claim {}", shard.0, stored.0, epoch);
+            let detail = format!(
+                "shard {}: the owner row has {}, last claim {}",
+                shard.0, stored_epoch, epoch
+            );
             judge.violate(INVARIANT, None, detail);
         }
     }

@@ -172,8 +172,11 @@ fn config(seed: u64) -> Config {
 async fn run(context: &HostContext, seed: u64, last_micros: u64, known: &SharedKnowledge) {
     let node = NodeId(u64::from(context.host));
     let at = SocketAddr::from(([127, 0, 0, context.host], PORT));
-    let carried = (Arc::clone(&context.time) as Arc<dyn Clock>, Arc::clone(&context.network));
-    let secured = SecuredConfig::new(PeerSecurity::InsecureDevelopment, carried);
+    let secured = SecuredConfig::new(
+        PeerSecurity::InsecureDevelopment,
+        Arc::clone(&context.time) as Arc<dyn Clock>,
+        Arc::clone(&context.network),
+    );
     let Ok(transport) = RaftTransport::bind(node, at, secured).await else { return };
     let outside = Environment {
         disk: Arc::new(context.disk.clone()) as Arc<dyn Disk>,

@@ -19,7 +19,8 @@ pub async fn versions(
     snapshot: &dyn Snapshot,
     owner: &EntityId,
     (resource_type, id): (&str, &str),
-    (below, limit): (Option<u64>, usize),
+    below: Option<u64>,
+    limit: usize,
 ) -> Result<Vec<StoredResource>, SubmitError> {
     let reference = entity_ref(owner);
     let mut range = keys::resource_versions(reference, resource_type, id);

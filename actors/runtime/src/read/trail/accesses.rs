@@ -196,7 +196,8 @@ pub async fn count_of_entity(
 /// Returns [`SubmitError::Damaged`] if an index row cannot be decoded.
 pub async fn visit_index(
     snapshot: &dyn Snapshot,
-    (tenant, rows_max): (&str, usize),
+    tenant: &str,
+    rows_max: usize,
     mut take: impl FnMut(&str, (u16, u64)) + Send,
 ) -> Result<bool, SubmitError> {
     let (mut pages, mut rows) = (Pages::new(keys::family_range(Family::AuditByEntity)), 0);

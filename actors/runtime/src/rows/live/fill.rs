@@ -110,7 +110,7 @@ async fn fill_one(node: &dyn Host, entity: &EntityId) -> Result<bool, SubmitErro
             EntityKind::Facility => row::<Facility>(&*snapshot, entity).await?,
         };
         let (Some(row), sequence) = made else { return Ok(false) };
-        match node.store().commit(request(entity, row, (sequence, &*snapshot))).await {
+        match node.store().commit(request(entity, row, sequence, &*snapshot)).await {
             Ok(_) => return Ok(true),
             Err(CommitError::Conflict | CommitError::TooOld) => {}
             Err(error) => return Err(error.into()),
@@ -129,7 +129,7 @@ pub(crate) async fn renew(store: &dyn Store, patient: &EntityId) -> Result<(), S
     if snapshot.get(&row_key(patient)).await?.is_some_and(|stored| stored == row) {
         return Ok(());
     }
-    store.commit(request(patient, row, (sequence, &*snapshot))).await?;
+    store.commit(request(patient, row, sequence, &*snapshot)).await?;
     Ok(())
 }
 
@@ -144,8 +144,12 @@ async fn row<E: Entity>(
 /// Builds a commit that succeeds only if the journal has not grown since the row was built. This
 /// detects changes made by any node that owns the shard, because all of them write to the journal
 /// (OWN-1).
-fn request(entity: &EntityId, row: Vec<u8>, made_at: (u64, &dyn Snapshot)) -> CommitRequest {
-    let (sequence, snapshot) = made_at;
+fn request(
+    entity: &EntityId,
+    row: Vec<u8>,
+    sequence: u64,
+    snapshot: &dyn Snapshot,
+) -> CommitRequest {
     CommitRequest {
         read_version: snapshot.version(),
         read_conflicts: vec![

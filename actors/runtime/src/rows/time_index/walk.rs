@@ -67,7 +67,7 @@ impl<E: Entity> TimeIndexCursor<E> {
     /// Creates a cursor that starts at a position, inclusive. `page` is the approximate number of
     /// items needed, capped at [`PAGE_ITEMS_MAX`].
     #[must_use]
-    pub fn new(entity: EntityId, (direction, from): (Direction, Position), page: usize) -> Self {
+    pub fn new(entity: EntityId, direction: Direction, from: Position, page: usize) -> Self {
         let page = page.clamp(1, PAGE_ITEMS_MAX);
         let rows = keys::moments(entity_ref(&entity), MomentPart::Row);
         let place = (from.0.unix_micros(), from.1);

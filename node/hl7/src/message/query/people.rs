@@ -141,15 +141,15 @@ impl QueryHandler<'_> {
     /// Denies a caller whose purpose of use permits no patient queries, and audits the denial.
     pub(super) async fn admit(&self) -> Result<(), QueryRejection> {
         let place = (self.gateway.directory("Patient"), self.operation());
-        Ok(check_purpose(self.gateway, self.caller, (place.0, &place.1)).await?)
+        Ok(check_purpose(self.gateway, self.caller, place.0, &place.1).await?)
     }
 
     /// Audits a query without matches, since that also discloses information, and returns an empty
     /// response.
     pub(super) async fn audit_no_matches(&self) -> QueryResult {
         let operation = self.operation();
-        let place = (self.gateway.directory("Patient"), operation.as_str());
-        audit_read_access(self.gateway, self.caller, place).await?;
+        let place = self.gateway.directory("Patient");
+        audit_read_access(self.gateway, self.caller, place, operation.as_str()).await?;
         Ok(QueryResponse::no_matches())
     }
 
@@ -308,7 +308,7 @@ impl QueryHandler<'_> {
         let (gateway, request) = (self.gateway, self.caller.access_request());
         let snapshot = gateway.runtime.snapshot().await?;
         let state = load::load::<Patient>(&*snapshot, patient).await?.state;
-        let labels = gateway.runtime.withheld_labels::<Patient>(request, (patient, &state));
+        let labels = gateway.runtime.withheld_labels::<Patient>(request, patient, &state);
         Ok(Withheld::of(&state, &labels).without(&state))
     }
 

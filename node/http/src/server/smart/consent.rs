@@ -258,8 +258,8 @@ async fn record_approval(
     }
     let snapshot = gateway.runtime.snapshot().await?;
     let (patient, exists) = match resolve_patient_name(gateway, &*snapshot, &name).await? {
-        NameMatch::Somebody(patient) => (patient, true),
-        NameMatch::Nobody(patient) | NameMatch::Several(patient) => (patient, false),
+        NameMatch::Found(patient) => (patient, true),
+        NameMatch::NotFound(patient) | NameMatch::Several(patient) => (patient, false),
     };
     let grant = in_context(&user.identity.grant, Some(patient.key()));
     let caller = Caller {
@@ -268,8 +268,7 @@ async fn record_approval(
         view: None,
         ..head.caller.clone()
     };
-    let mut disclosure =
-        Disclosure::new(gateway, &caller, (gateway.facility(SESSIONS), &operation));
+    let mut disclosure = Disclosure::new(gateway, &caller, gateway.facility(SESSIONS), &operation);
     let permit = if exists { disclosure.check(&*snapshot, &patient).await? } else { None };
     drop(snapshot);
     let Some(permit) = permit else {

@@ -34,7 +34,8 @@ fn corrupt_key() -> ApiError {
 
 async fn stored_key(app: &App) -> Result<Option<IdTokenKey>, ApiError> {
     let snapshot = app.gateway.runtime.snapshot().await?;
-    let der = notes::read_note(&*snapshot, KEY_NOTE).await?;
+    let (kind, name) = KEY_NOTE;
+    let der = notes::read_note(&*snapshot, kind, name).await?;
     der.map(|der| IdTokenKey::from_der(&der).ok_or_else(corrupt_key)).transpose()
 }
 
@@ -53,7 +54,8 @@ async fn key(app: &App) -> Result<IdTokenKey, ApiError> {
     let keep_first = |before: Option<&[u8]>| -> Result<Option<Vec<u8>>, SubmitError> {
         Ok(Some(before.unwrap_or(&der).to_vec()))
     };
-    app.gateway.runtime.change_note(KEY_NOTE, &keep_first).await?;
+    let (kind, name) = KEY_NOTE;
+    app.gateway.runtime.change_note(kind, name, &keep_first).await?;
     stored_key(app).await?.ok_or_else(corrupt_key)
 }
 

@@ -139,6 +139,10 @@ async fn finish(app: &App, posted: &WriteBody) -> Result<IssuedToken, ApiError> 
         failed()
     })?;
     let text = |name: &str| response.get(name).and_then(Value::as_str).unwrap_or_default();
-    let tokens = (text("id_token"), text("access_token"));
-    Ok(security.log_in_at_provider(&provider, tokens, &pending.nonce)?)
+    Ok(security.log_in_at_provider(
+        &provider,
+        text("id_token"),
+        text("access_token"),
+        &pending.nonce,
+    )?)
 }

@@ -26,8 +26,8 @@ fn key_error<E>(_: E) -> ApiError {
 
 async fn key(app: &App) -> Result<LessSafeKey, ApiError> {
     let (gateway, security) = (&app.gateway, security(app)?);
-    let used_for = (security.home_tenant(), "smart-1");
-    let secret = secrets::shared(&gateway.runtime, &*gateway.rng, used_for).await?;
+    let secret =
+        secrets::shared(&gateway.runtime, &*gateway.rng, security.home_tenant(), "smart-1").await?;
     UnboundKey::new(&AES_256_GCM, &secret).map(LessSafeKey::new).map_err(key_error)
 }
 

@@ -82,7 +82,7 @@ pub(super) fn draft(
         message: None,
     };
     let (caller, desk) = (Caller::unproven("rita", purpose), node.gateway.facility("query"));
-    node.gateway.draft(&caller, &origin, desk, (AuditAction::Read, operation, AuditOutcome::Done))
+    node.gateway.draft(&caller, &origin, desk, AuditAction::Read, operation, AuditOutcome::Done)
 }
 
 #[tokio::test]

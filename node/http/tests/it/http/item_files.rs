@@ -221,7 +221,7 @@ async fn id_shared_by_results_of_two_patients_cannot_be_read() {
 }
 
 /// Builds a document with the given number and date, containing one result with a fixed id.
-fn result_document(number: u32, (day, value): (&str, u32), header: &str) -> String {
+fn result_document(number: u32, day: &str, value: u32, header: &str) -> String {
     let result = format!(
         r#"<entry><observation classCode="OBS" moodCode="EVN">
           <templateId root="2.16.840.1.113883.10.20.22.4.2"/><id root="1.2.6" extension="1"/>
@@ -239,8 +239,8 @@ fn result_document(number: u32, (day, value): (&str, u32), header: &str) -> Stri
 #[tokio::test]
 async fn an_entry_id_of_another_day_is_another_result_unless_the_document_is_replaced() {
     let node = Node::new().await;
-    let result = async |number, result, header| {
-        stored(&node, result_document(number, result, header), "Observation").await
+    let result = async |number, (day, value), header| {
+        stored(&node, result_document(number, day, value, header), "Observation").await
     };
     let first = result(10, ("20261001", 40), "").await;
     let second = result(11, ("20261002", 50), "").await;
@@ -255,7 +255,7 @@ async fn an_entry_id_of_another_day_is_another_result_unless_the_document_is_rep
 async fn a_retracted_document_leaves_the_entries_of_other_documents_pat_15() {
     for selected in ["DocumentReference", "Composition"] {
         let node = Node::new().await;
-        let text = |number, value| result_document(number, ("20261001", value), "");
+        let text = |number, value| result_document(number, "20261001", value, "");
         let first = stored(&node, text(10, 40), selected).await;
         let result = stored(&node, text(10, 40), "Observation").await;
         let second = stored(&node, text(11, 400), selected).await;

@@ -32,7 +32,7 @@ async fn store(node: &Node, resource: &Value) {
     assert_eq!(answer.header("warning"), "");
 }
 
-async fn ask(node: &Node, who: &str, (method, path): (&str, &str), body: &Value) -> Answer {
+async fn ask(node: &Node, who: &str, method: &str, path: &str, body: &Value) -> Answer {
     let headers = [("x-medulla-principal", who), ("x-medulla-purpose", "TREAT")];
     let body = if body.is_null() { Body::empty() } else { Body::from(body.to_string()) };
     node.send(method, path, &headers, body).await
@@ -124,7 +124,7 @@ async fn showing(node: &Node, who: &str, resource: &Value) -> Vec<String> {
     ];
     let mut showing = Vec::new();
     for way in ways {
-        let answer = ask(node, who, ("GET", &way), &Value::Null).await;
+        let answer = ask(node, who, "GET", &way, &Value::Null).await;
         assert!(!answer.status.is_server_error(), "{way}: {}", answer.text);
         showing.extend(answer.text.contains(MARKER).then_some(way));
     }
@@ -154,12 +154,16 @@ async fn consent_and_audit_apply_to_linked_resources() {
         let trail = trail::of_entity(&*snapshot, &node.gateway.patient("p1"), 9_999).await.unwrap();
         assert!(trail.iter().any(|entry| entry.record.principal.as_str() == reader));
     }
-    let group = ask(&node, "rex", ("GET", "/fhir/Group/both"), &Value::Null).await.expect(200);
+    let group = ask(&node, "rex", "GET", "/fhir/Group/both", &Value::Null).await.expect(200);
     assert_eq!(group.list("/member").len(), 1);
     assert_eq!(group.at("/meta/security/0/code"), "REDACTED");
     node.put("/fhir/Group/both", &group.json).await.expect(403);
-    let search = ("GET", "/fhir/Group?member=Patient/p1");
-    assert!(ask(&node, "rex", search, &Value::Null).await.list("/entry").is_empty());
+    assert!(
+        ask(&node, "rex", "GET", "/fhir/Group?member=Patient/p1", &Value::Null)
+            .await
+            .list("/entry")
+            .is_empty()
+    );
 }
 
 #[tokio::test]
@@ -252,11 +256,11 @@ async fn subscription_belongs_to_its_creator_and_headers_are_write_only() {
     let sent = json!({ "resourceType": "Subscription", "id": "s", "status": "requested",
         "reason": "results", "criteria": "Observation?code=1", "channel": { "type": "rest-hook",
         "endpoint": "https://hooks.example/in", "header": [format!("Authorization: {MARKER}")] } });
-    let (put, delete) = (("PUT", "/fhir/Subscription/s"), ("DELETE", "/fhir/Subscription/s"));
-    let mut shown = ask(&node, "ada", put, &sent).await.expect(201).json;
+    let path = "/fhir/Subscription/s";
+    let mut shown = ask(&node, "ada", "PUT", path, &sent).await.expect(201).json;
     assert!(!shown.to_string().contains(MARKER));
     shown["reason"] = json!("all results");
-    ask(&node, "ada", put, &shown).await.expect(200);
+    ask(&node, "ada", "PUT", path, &shown).await.expect(200);
     assert_eq!(showing(&node, "ada", &sent).await, [""; 0]);
     let snapshot = node.gateway.runtime.snapshot().await.unwrap();
     let directory = node.gateway.directory("Subscription");
@@ -264,19 +268,19 @@ async fn subscription_belongs_to_its_creator_and_headers_are_write_only() {
         actors_runtime::query::resource(&*snapshot, &directory, "Subscription", "s", Some(2));
     let stored = schema_wire::journal::encode_resource(&stored.await.unwrap().unwrap());
     assert!(String::from_utf8_lossy(&stored).contains(MARKER), "the update keeps the headers");
-    ask(&node, "rex", put, &shown).await.expect(403);
-    ask(&node, "rex", delete, &Value::Null).await.expect(403);
+    ask(&node, "rex", "PUT", path, &shown).await.expect(403);
+    ask(&node, "rex", "DELETE", path, &Value::Null).await.expect(403);
     for is_deleted in [false, true] {
         for way in ["", "/_history", "/s", "/s/_history", "/s/_history/1"] {
             let way = format!("/fhir/Subscription{way}");
-            let answer = ask(&node, "rex", ("GET", &way), &Value::Null).await;
+            let answer = ask(&node, "rex", "GET", &way, &Value::Null).await;
             assert!(!answer.text.contains("hooks.example"), "{way} {is_deleted}");
         }
-        assert!(ask(&node, "ada", delete, &Value::Null).await.status.is_success());
+        assert!(ask(&node, "ada", "DELETE", path, &Value::Null).await.status.is_success());
     }
     let mut refused = sent;
     refused["channel"]["endpoint"] = json!("https://elsewhere.example/in");
-    ask(&node, "ada", put, &refused).await.expect(422);
+    ask(&node, "ada", "PUT", path, &refused).await.expect(422);
     assert!(!erasure::quarantined(&node).await.concat().contains(MARKER));
 }
 

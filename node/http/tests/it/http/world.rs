@@ -120,14 +120,18 @@ impl Node {
 
     /// Enables authentication and authorisation on the node.
     pub(crate) fn guarded(mut self, directory: Directory) -> Self {
-        let outside =
-            (self.clock.clone() as Arc<dyn Clock>, Arc::new(SeededRng::new(5)) as Arc<dyn Rng>);
         let site = Site {
             session_key: [9; 32],
             token_address: "here".to_owned(),
             tenant: self.gateway.tenant.clone(),
         };
-        let security = Security::new(directory, site, outside).unwrap();
+        let security = Security::new(
+            directory,
+            site,
+            self.clock.clone() as Arc<dyn Clock>,
+            Arc::new(SeededRng::new(5)) as Arc<dyn Rng>,
+        )
+        .unwrap();
         self.gateway.security = Some(Arc::new(security));
         self.gateway
             .runtime

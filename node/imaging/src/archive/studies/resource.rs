@@ -176,7 +176,7 @@ impl Archive {
         let raw = Bytes::from(manifest(content, &gateway.fresh_id()));
         let entry = json!([{ "resource": resource, "request": request }]);
         let bundle = json!({ "resourceType": "Bundle", "type": "transaction", "entry": entry });
-        resources::store(gateway, &internal_caller(), (&source, raw), &bundle).await
+        resources::store(gateway, &internal_caller(), &source, raw, &bundle).await
     }
 }
 

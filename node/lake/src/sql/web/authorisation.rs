@@ -56,7 +56,7 @@ impl LakeApiState {
 
     fn may_read(&self, caller: &Caller, entity_key: &str) -> bool {
         let entity = self.gateway.facility(entity_key);
-        self.gateway.is_allowed(caller, AuditAction::Read, (&entity, entity_key))
+        self.gateway.is_allowed(caller, AuditAction::Read, &entity, entity_key)
     }
 
     /// Checks that the caller may query across all patients.

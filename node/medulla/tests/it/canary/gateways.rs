@@ -21,11 +21,11 @@ pub(super) struct Answer {
 }
 
 pub(super) fn get(node: &Served, path: &str) -> Answer {
-    ask(node, ("GET", path), &[], "")
+    ask(node, "GET", path, &[], "")
 }
 
 /// Sends one HTTP request on a new connection.
-fn ask(node: &Served, (method, path): (&str, &str), headers: &[&str], body: &str) -> Answer {
+fn ask(node: &Served, method: &str, path: &str, headers: &[&str], body: &str) -> Answer {
     let address = node.http.trim_start_matches("http://");
     let headers: String = headers.iter().map(|header| format!("{header}\r\n")).collect();
     let length = body.len();
@@ -120,12 +120,12 @@ pub(super) fn good(node: &Served) {
         (("POST", "/api/v1/devices/ZZCANARY7/samples"), JSON, batch),
         (("POST", "/api/v1/query"), JSON, query),
     ];
-    for (number, (place, kind, body)) in posts.into_iter().enumerate() {
+    for (number, ((method, path), kind, body)) in posts.into_iter().enumerate() {
         let kind = format!("content-type: {kind}");
         let key = format!("idempotency-key: ZZCANARY8{number}");
         let headers = [&kind, "x-medulla-purpose: TREAT", &key];
-        let answer = ask(node, place, &headers, &body.to_string());
-        assert!((200..300).contains(&answer.status), "{place:?}: {}", answer.body);
+        let answer = ask(node, method, path, &headers, &body.to_string());
+        assert!((200..300).contains(&answer.status), "{method} {path}: {}", answer.body);
     }
     for path in [
         "/fhir/Patient?identifier=urn:ids%7CZZCANARY2&family=ZZCANARY",
@@ -133,7 +133,7 @@ pub(super) fn good(node: &Served) {
         "/api/v1/patients/ZZCANARY2/timeline",
         "/api/v1/audit/patients/ZZCANARY2",
     ] {
-        let answer = ask(node, ("GET", path), &["x-medulla-purpose: TREAT"], "");
+        let answer = ask(node, "GET", path, &["x-medulla-purpose: TREAT"], "");
         assert_eq!(answer.status, 200, "{path}: {}", answer.body);
     }
     over_rpc(node);
@@ -183,11 +183,11 @@ pub(super) fn broken(node: &Served) {
         (("POST", "/api/v1/query"), "{\"query\": \"ZZCANARY = (\"}"),
         (("ZZCANARY", "/ZZCANARY"), ""),
     ];
-    for (place, body) in requests {
+    for ((method, path), body) in requests {
         let headers = ["content-type: application/json", "x-medulla-purpose: ZZCANARY"];
-        let answer = ask(node, place, &headers, body);
-        assert!(answer.status >= 400, "{place:?}: {}", answer.body);
-        assert!(hits_in(answer.body.as_bytes()).is_empty(), "{place:?}: {}", answer.body);
+        let answer = ask(node, method, path, &headers, body);
+        assert!(answer.status >= 400, "{method} {path}: {}", answer.body);
+        assert!(hits_in(answer.body.as_bytes()).is_empty(), "{method} {path}: {}", answer.body);
     }
     for address in [node.http.trim_start_matches("http://"), &node.mllp, node.rpc.as_ref().unwrap()]
     {

@@ -33,7 +33,7 @@ pub(super) fn submit_sign_in(
 ) -> (u16, String, String) {
     let [name, password, code] = [name, password, code].map(encoded);
     let form = format!("name={name}&password={password}&code={code}&to=%2Fconsole%2Fkeys%3Fa%3D1");
-    site.exchange(("POST", "/console/sign-in"), &origin(site), &form)
+    site.exchange("POST", "/console/sign-in", &origin(site), &form)
 }
 
 fn origin(site: &Site) -> String {
@@ -52,7 +52,7 @@ impl<'a> Visitor<'a> {
     }
 
     pub(super) fn get(&self, path: &str) -> (u16, String, String) {
-        self.site.exchange(("GET", path), &self.cookies, "")
+        self.site.exchange("GET", path, &self.cookies, "")
     }
 
     /// Submits a form with the page's CSRF token.
@@ -63,7 +63,7 @@ impl<'a> Visitor<'a> {
         let form: Vec<String> =
             fields.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect();
         let headers = format!("{}{}", self.cookies, origin(self.site));
-        self.site.exchange(("POST", path), &headers, &form.join("&"))
+        self.site.exchange("POST", path, &headers, &form.join("&"))
     }
 }
 
@@ -102,18 +102,18 @@ fn partial_credentials_grant_no_access() {
     // An API token is not valid as a console session.
     let token = std::fs::read_to_string(site.log_in("petra")).unwrap();
     let forged = format!("cookie: __Host-medulla={}\r\n", token.trim());
-    let (status, head, _) = site.exchange(("GET", "/console/keys"), &forged, "");
+    let (status, head, _) = site.exchange("GET", "/console/keys", &forged, "");
     assert_eq!(status, 303);
     assert!(head.contains("/console/sign-in?to="), "{head}");
 
     let change = "purpose=HOPERAT&to=/console/";
-    let without = site.exchange(("POST", "/console/purpose"), &ada.cookies, change);
+    let without = site.exchange("POST", "/console/purpose", &ada.cookies, change);
     assert_eq!(without.0, 403, "a form requires a CSRF token");
     let page = ada.get("/console/keys").2;
     let proof = after(&page, "name=\"proof\" value=\"");
     let elsewhere = format!("{}origin: https://elsewhere.example\r\n", ada.cookies);
     let form = format!("{change}&proof={proof}");
-    assert_eq!(site.exchange(("POST", "/console/purpose"), &elsewhere, &form).0, 403);
+    assert_eq!(site.exchange("POST", "/console/purpose", &elsewhere, &form).0, 403);
     assert_eq!(ada.send("/console/purpose", &[("purpose", "HOPERAT")]).0, 303);
 }
 
@@ -137,7 +137,7 @@ fn session_shows_its_expiry_can_be_renewed_and_ends_on_sign_out() {
 
     assert_eq!(ada.send("/console/sign-out", &[]).0, 303);
     for cookie_header in [&ada.cookies, &renewed] {
-        let (status, ..) = site.exchange(("GET", "/console/keys"), cookie_header, "");
+        let (status, ..) = site.exchange("GET", "/console/keys", cookie_header, "");
         assert_eq!(status, 303, "sign-out invalidates every copy of the cookie");
     }
 }
@@ -151,7 +151,7 @@ fn locking_an_account_ends_its_session() {
     let pages = [("/console/alerts", "parts"), ("/console/session", "beat")];
     let mut streams = pages.map(|(address, first)| {
         let path = format!("/console/live?at={}", encoded(address));
-        let mut stream = site.open(("GET", &path), &ada.cookies);
+        let mut stream = site.open("GET", &path, &ada.cookies);
         read_until(&mut stream, &format!("event: {first}"));
         stream
     });

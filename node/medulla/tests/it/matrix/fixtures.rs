@@ -57,7 +57,7 @@ impl Fixtures {
         let (patients, spares) = (BTreeMap::new(), BTreeMap::new());
         let mut all = Self { patients, spares, common, scanner: Scanner::default() };
         let stored = in_parallel(Patient::ALL.into_iter(), |(patient, _)| {
-            (patient, all.store_record(node, patient, (&patient.prefix(), patient as usize)))
+            (patient, all.store_record(node, patient, &patient.prefix(), patient as usize))
         });
         for (patient, variables) in stored {
             let uid = variables["study"].rsplit('.').next().unwrap();
@@ -80,7 +80,7 @@ impl Fixtures {
     /// Stores disposable records, which contain no markers.
     pub(super) fn store_spares(&mut self, node: &Node, names: &[&'static str]) {
         let stored = in_parallel(names.iter().zip(10..), |(name, number)| {
-            (*name, self.store_record(node, Patient::Plain, (name, number)))
+            (*name, self.store_record(node, Patient::Plain, name, number))
         });
         self.spares.extend(stored);
         self.discharge(node, &self.spares["doomed"]);
@@ -98,12 +98,12 @@ impl Fixtures {
         let path = filled("/fhir/Encounter/<stay>");
         let mut stay = inspector.get(&path).json();
         (stay["status"], stay["period"]["end"]) = (json!("finished"), json!(filled("<now>")));
-        inspector.send(("PUT", &path), "", stay.to_string().as_bytes()).json();
+        inspector.send("PUT", &path, "", stay.to_string().as_bytes()).json();
     }
 
     /// Stores a record with the consents and labels of `like`.
-    fn store_record(&self, node: &Node, like: Patient, names: (&str, usize)) -> Variables {
-        let mut variables = variables(like, names);
+    fn store_record(&self, node: &Node, like: Patient, prefix: &str, number: usize) -> Variables {
+        let mut variables = variables(like, prefix, number);
         let filled = |template: &str| fill(template, &[&variables, &self.common]);
         let mut inspector = node.inspector(like, "TREAT");
         let mut resources: Vec<Value> = serde_json::from_str(&filled(RECORD)).unwrap();
@@ -126,11 +126,11 @@ impl Fixtures {
         let item = refused.rsplit_once("quarantine ").unwrap().1.split('\r').next().unwrap();
         let image = dimse::file(&filled(dimse::IMAGE));
         let media_type = "content-type: application/dicom\r\n";
-        inspector.send(("POST", "/dicom-web/studies"), media_type, &image).json();
+        inspector.send("POST", "/dicom-web/studies", media_type, &image).json();
         let association = json!({ "patient": filled("<key>"), "at": filled("<earlier>") });
         inspector.post(&filled("/api/v1/devices/<monitor>/associate"), &association).json();
         let samples = filled("/api/v1/devices/<monitor>/samples");
-        inspector.send(("POST", &samples), "", filled(WAVEFORM).as_bytes()).json();
+        inspector.send("POST", &samples, "", filled(WAVEFORM).as_bytes()).json();
         let view = inspector.get(&filled("/api/v1/patients/<key>")).json();
         let digest = string(&view["latest"][0]["message"]);
         let retraction = json!({
@@ -169,14 +169,14 @@ impl Fixtures {
         ] {
             resource["id"] = json!("shared");
             let path = format!("/fhir/{}/shared", string(&resource["resourceType"]));
-            inspector.send(("PUT", &path), "", resource.to_string().as_bytes()).json();
+            inspector.send("PUT", &path, "", resource.to_string().as_bytes()).json();
         }
     }
 
     /// Requests an export and an asynchronous response as `owner`, and waits for both.
     pub(super) fn start_jobs(&mut self, owner: &mut Client) {
         let mut run = |target: &str| {
-            let accepted = owner.send(("GET", target), ASYNC, b"");
+            let accepted = owner.send("GET", target, ASYNC, b"");
             let (path, result) = finish_job(owner, &accepted);
             (path.rsplit('/').next().unwrap().to_owned(), result.json())
         };
@@ -195,7 +195,7 @@ impl Fixtures {
         // Erasure is rejected while the record's last messages to the facility and monitor are in
         // transit.
         let attempt =
-            || Some(officer.send(("POST", &path), "", b"")).filter(|sent| sent.status != 409);
+            || Some(officer.send("POST", &path, "", b"")).filter(|sent| sent.status != 409);
         poll("the erasure", attempt).json();
         let jobs = ["later", "export", "file"].map(|name| (name, self.common[name].clone()));
         self.patients.get_mut(&Patient::Erased).unwrap().extend(jobs);
@@ -210,7 +210,7 @@ impl Fixtures {
         let authorize = fill(&format!("/auth/authorize?{AUTHORIZATION}"), &[&self.common]);
         let request = last(inspector.get(&authorize).header("location"), '=');
         let files = json!({ "input": [{ "url": "a.ndjson" }] }).to_string();
-        let started = clinician.send(("POST", "/fhir/$import"), ASYNC, files.as_bytes());
+        let started = clinician.send("POST", "/fhir/$import", ASYNC, files.as_bytes());
         let import = last(started.header("content-location"), '/');
         clinician.post("/auth/emergency", &json!({ "reason": "a drill" })).json();
         let emergencies = inspector.get("/api/v1/audit/emergencies").json();
@@ -240,7 +240,7 @@ pub(super) const AUTHORIZATION: &str = "response_type=code&client_id=app&state=1
     redirect_uri=https://app.example/&scope=launch/patient%20patient/*.rs&\
     code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM&code_challenge_method=S256";
 
-fn variables(like: Patient, (prefix, number): (&str, usize)) -> Variables {
+fn variables(like: Patient, prefix: &str, number: usize) -> Variables {
     let mut all = Variables::from(Kind::ALL.map(|(_, kind)| (kind, format!("{prefix}{kind}"))));
     let study = format!("2.25.77100000000{number:02}");
     all.extend([

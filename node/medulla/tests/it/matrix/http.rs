@@ -73,16 +73,22 @@ impl Client {
     }
 
     pub(super) fn get(&mut self, target: &str) -> Response {
-        self.send(("GET", target), "", b"")
+        self.send("GET", target, "", b"")
     }
 
     pub(super) fn post(&mut self, target: &str, body: &Value) -> Response {
-        self.send(("POST", target), "", body.to_string().as_bytes())
+        self.send("POST", target, "", body.to_string().as_bytes())
     }
 
     /// Sends a request. The body is sent as JSON unless `headers` has a content type.
-    pub(super) fn send(&mut self, line: (&str, &str), headers: &str, body: &[u8]) -> Response {
-        let ((method, target), length) = (line, body.len());
+    pub(super) fn send(
+        &mut self,
+        method: &str,
+        target: &str,
+        headers: &str,
+        body: &[u8],
+    ) -> Response {
+        let length = body.len();
         let media_type = match (length == 0 || headers.contains("content-type"), target) {
             (true, _) => "",
             (_, path) if path.starts_with("/fhir") => "content-type: application/fhir+json\r\n",

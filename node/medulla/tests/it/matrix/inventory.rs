@@ -85,7 +85,7 @@ impl Inventory {
             let name = format!("{method} {route}");
             if !names.contains(&name) {
                 let target = route.replace(['{', '}', '*'], "");
-                let status = client.send((method, &target), "", b"").status;
+                let status = client.send(method, &target, "", b"").status;
                 if status != 405 {
                     violations.push(format!("{name}: no entry, and status {status} is not 405"));
                 }

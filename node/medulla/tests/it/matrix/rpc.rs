@@ -117,7 +117,7 @@ pub(super) struct Client {
 impl Client {
     /// Connects and logs in. If the login fails, every call of the session fails with the login
     /// error.
-    pub(super) fn connect(tls: &Arc<TlsConfig>, address: &str, login: (&str, &str)) -> Self {
+    pub(super) fn connect(tls: &Arc<TlsConfig>, address: &str, token: &str, purpose: &str) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let stream = runtime.block_on(async {
             let socket = TcpStream::connect(address).await.unwrap();
@@ -135,8 +135,8 @@ impl Client {
         tasks.spawn_local(system);
         let mut request = gateway.login_request();
         let mut bearer = request.get().init_credentials().init_bearer();
-        bearer.set_token(login.0);
-        bearer.set_purpose(login.1);
+        bearer.set_token(token);
+        bearer.set_purpose(purpose);
         let session = tasks.block_on(&runtime, async {
             let response = request.send();
             drop(response.promise.await);

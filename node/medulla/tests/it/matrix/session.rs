@@ -119,8 +119,14 @@ impl<'a> Session<'a> {
                 return reply(self.api.post("/api/v1/sql", &json!({ "query": target })));
             }
             Interface::Rpc => {
-                let login = (self.variables["token"].as_str(), self.caller.purpose);
-                let connect = || rpc::Client::connect(&node.tls(None), node.rpc(), login);
+                let connect = || {
+                    rpc::Client::connect(
+                        &node.tls(None),
+                        node.rpc(),
+                        self.variables["token"].as_str(),
+                        self.caller.purpose,
+                    )
+                };
                 let method = entry.name.strip_prefix("RPC ").unwrap();
                 let (is_success, results) =
                     rpc.get_or_insert_with(connect).call(method, target, wait);
@@ -145,7 +151,7 @@ impl<'a> Session<'a> {
 fn sign_in(browser: &mut Client, caller: &Caller, code: &str) -> String {
     let form = format!("name={}&password={}&code={code}", caller.name, PASSWORD.replace(' ', "+"));
     let media_type = "content-type: application/x-www-form-urlencoded\r\n";
-    let response = browser.send(("POST", "/console/sign-in"), media_type, form.as_bytes());
+    let response = browser.send("POST", "/console/sign-in", media_type, form.as_bytes());
     assert_eq!(response.status, 303, "{}: {}", caller.name, text(&response.body));
     let cookies = response.head.lines().filter_map(|line| line.strip_prefix("set-cookie: "));
     let mut cookies = cookies.map(|cookie| cookie.split(';').next().unwrap());
@@ -171,7 +177,7 @@ fn over_http(
     } else {
         body.as_bytes().to_vec()
     };
-    let mut response = client.send((entry.method(), target), &entry.headers, &content);
+    let mut response = client.send(entry.method(), target, &entry.headers, &content);
     if response.status == 101 {
         client.send_frame(body);
     }
@@ -184,7 +190,7 @@ fn over_http(
         for file in manifest["output"].as_array().into_iter().flatten() {
             response.body.extend(client.get(path_of(file["url"].as_str().unwrap())).body);
         }
-        client.send(("DELETE", &job), "", b"");
+        client.send("DELETE", &job, "", b"");
     }
     reply(response)
 }

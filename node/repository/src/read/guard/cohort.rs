@@ -25,13 +25,13 @@ pub(super) async fn decide(
 ) -> Result<Decision, SubmitError> {
     let desk = gateway.facility(DESK);
     let may_query = WithheldData::of(&caller.purpose).is_none()
-        && gateway.is_allowed(caller, AuditAction::Read, (&desk, DESK));
+        && gateway.is_allowed(caller, AuditAction::Read, &desk, DESK);
     let access = QueryAccess::new(gateway, caller, desk, &[]);
     if !may_query || !labels.iter().all(|label| access.allows_label(label)) {
         return Ok(Decision { is_hidden: true, ..Decision::default() });
     }
     let operation = format!("fhir-read {GROUP}");
-    let mut disclosure = Disclosure::new(gateway, caller, (gateway.directory(GROUP), &operation));
+    let mut disclosure = Disclosure::new(gateway, caller, gateway.directory(GROUP), &operation);
     let (mut decision, mut has_members) = (Decision::default(), false);
     for (patient, names) in patients::of(gateway, snapshot, cohort).await?.known {
         let record = gateway.runtime.cached_state::<Patient>(snapshot, &patient).await?;

@@ -41,7 +41,7 @@ pub(super) async fn withheld(
     let snapshot = runtime.snapshot().await?;
     let known = Box::pin(runtime.cached_state::<Patient>(&*snapshot, record)).await?;
     let mut labels =
-        runtime.withheld_labels::<Patient>(caller.access_request(), (record, &known.state));
+        runtime.withheld_labels::<Patient>(caller.access_request(), record, &known.state);
     labels.retain(|label| WithheldData::from_label(label).is_none());
     let withheld = Withheld::of(&known.state, &labels);
     found.retain(|(_, key)| withheld.hides(key));

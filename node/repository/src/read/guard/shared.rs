@@ -28,7 +28,7 @@ pub(super) async fn decide(
 ) -> Result<Decision, SubmitError> {
     let of = key.resource_type.as_str();
     let desk = gateway.directory(of);
-    let mut disclosure = Disclosure::new(gateway, caller, (desk, &operation(key))).via("fhir");
+    let mut disclosure = Disclosure::new(gateway, caller, desk, &operation(key)).via("fhir");
     let mut patients = patients::at(gateway, snapshot, owner, resource).await?;
     let is_in_record = owner.kind() == EntityKind::Patient;
     if is_in_record {

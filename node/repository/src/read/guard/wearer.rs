@@ -24,7 +24,7 @@ pub(super) async fn decide(
     key: &ResourceKey,
     resource: &Value,
 ) -> Result<Decision, SubmitError> {
-    let Some(patient) = wearer::wearer(gateway, snapshot, (device, resource)).await? else {
+    let Some(patient) = wearer::wearer(gateway, snapshot, device, resource).await? else {
         return Ok(Decision::default());
     };
     let record = gateway.runtime.cached_state::<Patient>(snapshot, &patient).await?;
@@ -34,7 +34,7 @@ pub(super) async fn decide(
     };
     let sees_labels = security_labels(resource).into_iter().all(sees_label);
     let mut disclosure =
-        Disclosure::new(gateway, caller, (device.clone(), &operation(key))).via("fhir");
+        Disclosure::new(gateway, caller, device.clone(), &operation(key)).via("fhir");
     let permit = disclosure.check_state(&patient, &record.state);
     let Some(permit) = permit.filter(|permit| sees_labels && !permit.withheld().hides(key)) else {
         return Ok(Decision::refused_by(&patient));

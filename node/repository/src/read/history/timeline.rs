@@ -222,7 +222,7 @@ async fn all_versions(
     let mut found: Vec<StoredResource> = Vec::new();
     loop {
         let below = found.last().map(|one| one.meta.version);
-        let page = query::versions(snapshot, owner, address, (below, PAGE)).await?;
+        let page = query::versions(snapshot, owner, address, below, PAGE).await?;
         let is_last = page.len() < PAGE;
         found.extend(page);
         if is_last {
@@ -284,15 +284,25 @@ pub(super) async fn of_types(
 ) -> Result<HistoryPage, ApiError> {
     let directory = if let [one] = names { *one } else { "Bundle" };
     let operation = format!("fhir-history {directory}");
-    let place = (gateway.directory(directory), operation.as_str());
-    check_purpose(gateway, caller, place.clone()).await?;
+    let place = gateway.directory(directory);
+    check_purpose(gateway, caller, place.clone(), operation.as_str()).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let from = question.since.unwrap_or(i64::MIN);
     let to = question.at.map_or(i64::MAX, |at| at.end.unix_micros());
     let direction = if question.is_oldest_first { Direction::Forth } else { Direction::Back };
     let rows = |name: &&'static str| {
-        let by = (search_parameter_id(name, ""), IndexLookup::Changed);
-        (*name, SearchIndexCursor::new(&gateway.tenant, by, (from, to), (direction, after)))
+        let by = search_parameter_id(name, "");
+        (
+            *name,
+            SearchIndexCursor::new(
+                &gateway.tenant,
+                by,
+                IndexLookup::Changed,
+                (from, to),
+                direction,
+                after,
+            ),
+        )
     };
     let mut rows = Rows {
         snapshot: &*snapshot,
@@ -332,7 +342,7 @@ pub(super) async fn of_types(
     }
     if seen.is_empty() {
         // An empty result also discloses information, so it is audited.
-        audit_empty_result(gateway, caller, place).await?;
+        audit_empty_result(gateway, caller, place, operation.as_str()).await?;
     }
     Ok(page)
 }
@@ -389,8 +399,8 @@ async fn check_new_owners(
         }
     }
     let mut checks = Vec::with_capacity(unseen.len());
-    for (whose, look) in unseen {
-        checks.push(check_owner_access(gateway, caller, whose, look));
+    for ((owner, name), (key, version)) in unseen {
+        checks.push(check_owner_access(gateway, caller, owner, name, key, version));
     }
     let mut checks = futures::stream::iter(checks).buffer_unordered(CONCURRENT_OWNER_QUERIES_MAX);
     while let Some(one) = checks.next().await {
@@ -405,8 +415,10 @@ async fn check_new_owners(
 async fn check_owner_access(
     gateway: &Gateway,
     caller: &Caller,
-    (owner, name): (EntityId, &'static str),
-    (key, version): (ResourceKey, u64),
+    owner: EntityId,
+    name: &'static str,
+    key: ResourceKey,
+    version: u64,
 ) -> Result<((EntityId, &'static str), Option<Withheld>), SubmitError> {
     let is_seen = match authorise_at_owner(gateway, caller, &owner, &key, Some(version)).await {
         Ok(()) => true,

@@ -186,7 +186,7 @@ impl SearchLoader<'_> {
             };
             let is_dated = resource_type != "Patient"
                 && !matches!(sought, IndexLookup::Number | IndexLookup::Changed);
-            let rows = SearchIndexCursor::new(tenant, (by, sought), within, (direction, after));
+            let rows = SearchIndexCursor::new(tenant, by, sought, within, direction, after);
             Stream::Rows { rows, resource_type, proof, is_dated }
         };
         lookups.into_iter().map(stream).collect()
@@ -236,7 +236,7 @@ impl SearchLoader<'_> {
             _ => (search_parameter_id(resource_type, ""), IndexLookup::Changed),
         };
         let proof = if is_undated { CandidateCheck::Undated(0) } else { CandidateCheck::Nothing };
-        let rows = SearchIndexCursor::new(tenant, (by, sought), ALL_SORT_KEYS, (direction, after));
+        let rows = SearchIndexCursor::new(tenant, by, sought, ALL_SORT_KEYS, direction, after);
         vec![Stream::Rows { rows, resource_type, proof, is_dated: false }]
     }
 

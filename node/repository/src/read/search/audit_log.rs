@@ -79,7 +79,7 @@ pub(crate) async fn read_event(
     };
     let patients = reader.own_records_in(gateway, &*snapshot, &entry).await?;
     let Some(resource) = reader.render(&entry, &patients)? else { return Ok(None) };
-    audit_empty_result(gateway, caller, (gateway.facility(DESK), READ)).await?;
+    audit_empty_result(gateway, caller, gateway.facility(DESK), READ).await?;
     Ok(Some(FoundResource { resource, version: 1, updated_at: entry.record.at }))
 }
 
@@ -128,7 +128,7 @@ pub(super) async fn search(
     let included = authorise_matches(searcher, included).await?;
     // As with `audit trail`, the search is recorded in the audit trail of each patient in the
     // query.
-    let mut disclosure = Disclosure::new(gateway, caller, (desk, SEARCH)).via("fhir");
+    let mut disclosure = Disclosure::new(gateway, caller, desk, SEARCH).via("fhir");
     scan.named.iter().for_each(|key| disclosure.add_audited(gateway.patient(key)));
     let visible = disclosure.release(visible).await?.into_inner();
     let next = match next {
@@ -240,7 +240,7 @@ impl<'a> Scan<'a> {
         let (gateway, caller) = (self.library.searcher.gateway, self.library.searcher.caller);
         let directory = gateway.directory(AUDIT_EVENT);
         let is_past = self.query.sort.is_empty() && self.after.is_some_and(|at| at.0 > i64::MIN);
-        if is_past || !gateway.is_allowed(caller, AuditAction::Read, (&directory, SEARCH)) {
+        if is_past || !gateway.is_allowed(caller, AuditAction::Read, &directory, SEARCH) {
             return Ok(Vec::new());
         }
         let all = Box::pin(self.library.all(&[AUDIT_EVENT], self.query, SEARCH_SORTED_MAX)).await?;

@@ -242,9 +242,13 @@ impl<'a> SearchLoader<'a> {
         let Searcher { gateway, caller, .. } = self.searcher;
         let is_facility = owner.kind() == EntityKind::Facility;
         let facilities = Vec::from_iter(is_facility.then(|| owner.key().to_owned()));
-        let subject = (owner, Facts { facilities, ..Facts::default() });
         let operation = format!("fhir-search {resource_type}");
-        gateway.runtime.may_read_by_facts(caller.access_request(), subject, &operation)
+        gateway.runtime.may_read_by_facts(
+            caller.access_request(),
+            owner,
+            Facts { facilities, ..Facts::default() },
+            &operation,
+        )
     }
 
     /// Returns a patient's record if the caller may find the patient. The check precedes matching,
@@ -261,8 +265,8 @@ impl<'a> SearchLoader<'a> {
         let (runtime, requester) = (&gateway.runtime, caller.access_request());
         let record = runtime.cached_state::<Patient>(&self.snapshot, patient).await?;
         let who = runtime.may_find::<Patient>(requester, patient, &record.state).then(|| {
-            let subject = (patient, &record.state);
-            let labels = runtime.withheld_labels::<Patient>(caller.access_request(), subject);
+            let labels =
+                runtime.withheld_labels::<Patient>(caller.access_request(), patient, &record.state);
             let withheld = Withheld::of(&record.state, &labels);
             Arc::new(VisiblePerson { record: Arc::clone(&record), withheld })
         });

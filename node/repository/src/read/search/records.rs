@@ -115,8 +115,9 @@ impl SearchLoader<'_> {
     ) -> Option<Vec<Stream>> {
         let (from, to) = combined_time_range(&criterion.values)?;
         let tenant = &self.searcher.gateway.tenant;
-        let changed = (search_parameter_id(resource_type, ""), IndexLookup::Changed);
-        let rows = SearchIndexCursor::new(tenant, changed, (from, to), going);
+        let by = search_parameter_id(resource_type, "");
+        let rows =
+            SearchIndexCursor::new(tenant, by, IndexLookup::Changed, (from, to), going.0, going.1);
         Some(vec![Stream::Rows {
             rows,
             resource_type,

@@ -17,7 +17,7 @@ use super::FollowUp;
 use crate::exchange::Exchange;
 use crate::stored;
 
-const MERGE: (AuditAction, &str) = (AuditAction::Execute, "merge");
+const MERGE: &str = "merge";
 
 /// Whether a link triggers a merge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,14 +110,21 @@ async fn check(
         return Ok(LinkEffect::Never);
     }
     let retiring = load::load::<Patient>(snapshot, retired).await?.state;
-    if runtime.may_change::<Patient>(request, (survivor, &surviving), MERGE)
+    if runtime.may_change::<Patient>(request, survivor, &surviving, AuditAction::Execute, MERGE)
         && runtime.may_merge::<Patient>(request, retired, &retiring)
     {
         return Ok(LinkEffect::Now);
     }
     let code = ErrorCode::AccessDenied;
-    let what = (MERGE.0, MERGE.1, AuditOutcome::Denied(code));
-    let draft = gateway.draft(&exchange.caller, &exchange.origin(""), this.clone(), what);
+    let denied = AuditOutcome::Denied(code);
+    let draft = gateway.draft(
+        &exchange.caller,
+        &exchange.origin(""),
+        this.clone(),
+        AuditAction::Execute,
+        MERGE,
+        denied,
+    );
     runtime.record(draft, Vec::new()).await?;
     Err(ApiError::new(code, "Patient.link requests a merge that the caller may not make"))
 }

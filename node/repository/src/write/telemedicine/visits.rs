@@ -26,7 +26,7 @@ pub async fn attend(
     let parameters = Resource::parse(&exchange.body, &exchange.limits)?;
     let attendance = read(exchange, parameters.value())?;
     let key = ResourceKey { resource_type: "Encounter".to_owned(), id: id.to_owned() };
-    patch(exchange, key, (&Patch::Attendance(attendance), if_match)).await
+    patch(exchange, key, &Patch::Attendance(attendance), if_match).await
 }
 
 fn invalid_parameter(path: &str, reason: &str) -> FhirError {

@@ -253,7 +253,7 @@ async fn attempt_group(
         outcome: Outcome::Unknown,
     });
     queue.borrow_mut().open.entry(context.host).or_default().push(at);
-    let outcome = match submit_together(runtime, &asks, (source, &command_id)).await {
+    let outcome = match submit_together(runtime, &asks, source, &command_id).await {
         Ok(()) => Outcome::Done(ClientReply::default()),
         Err(error) => outcome_of_submit_error(&error),
     };
@@ -327,12 +327,13 @@ pub(super) async fn find_missing_access(
 async fn submit_together(
     runtime: &Runtime,
     asks: &[PatientRequest],
-    names: (&SourceId, &CommandId),
+    source: &SourceId,
+    command_id: &CommandId,
 ) -> Result<(), SubmitError> {
     let mut group = runtime.group();
     let mut members = Vec::new();
     for ask in asks {
-        let envelope = envelope(runtime, ask, names);
+        let envelope = envelope(runtime, ask, source, command_id);
         members.push(group.prepare::<Patient>(envelope, Attachments::default()).await?);
     }
     group.commit().await?;
@@ -345,7 +346,8 @@ async fn submit_together(
 fn envelope(
     runtime: &Runtime,
     ask: &PatientRequest,
-    (source, command_id): (&SourceId, &CommandId),
+    source: &SourceId,
+    command_id: &CommandId,
 ) -> Envelope<Command> {
     let header = Header {
         entity: ask.patient.clone(),
@@ -385,7 +387,7 @@ async fn attempt(
     });
     queue.borrow_mut().open.entry(context.host).or_default().push(at);
     let is_change = named.ask.kind != OperationKind::Read;
-    let envelope = envelope(runtime, &named.ask, (&named.source, &named.command_id));
+    let envelope = envelope(runtime, &named.ask, &named.source, &named.command_id);
     let attachments = Attachments { once: is_change, ..Attachments::default() };
     let submitted = runtime.submit::<Patient>(envelope, attachments).await;
     let mut queue = queue.borrow_mut();

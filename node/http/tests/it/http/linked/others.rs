@@ -86,15 +86,17 @@ async fn consent_and_audit_apply_to_patients_who_are_not_the_subject() {
     }
     for resource in divisible() {
         let path = path(&resource);
-        let mut shown = ask(&node, "rex", ("GET", &path), &Value::Null).await.expect(200).json;
+        let mut shown = ask(&node, "rex", "GET", &path, &Value::Null).await.expect(200).json;
         assert_eq!(shown["meta"]["security"][0]["code"], "REDACTED");
-        ask(&node, "rex", ("PUT", &path), &shown).await.expect(403);
+        ask(&node, "rex", "PUT", &path, &shown).await.expect(403);
         shown.as_object_mut().unwrap().remove("meta");
-        assert!(ask(&node, "rex", ("PUT", &path), &shown).await.status.is_client_error());
+        assert!(ask(&node, "rex", "PUT", &path, &shown).await.status.is_client_error());
         assert!(node.get(&path).await.text.contains(MARKER));
     }
-    let everything = ("GET", "/fhir/Patient/p2/$everything");
-    let everything = ask(&node, "rex", everything, &Value::Null).await.expect(200).text;
+    let everything = ask(&node, "rex", "GET", "/fhir/Patient/p2/$everything", &Value::Null)
+        .await
+        .expect(200)
+        .text;
     assert!(everything.contains("Appointment") && !everything.contains(MARKER));
 }
 

@@ -51,7 +51,7 @@ impl Reader {
         operation: &'static str,
     ) -> Result<Option<Self>, ApiError> {
         let desk = gateway.facility(DESK);
-        if gateway.is_allowed(caller, AuditAction::Read, (&desk, operation)) {
+        if gateway.is_allowed(caller, AuditAction::Read, &desk, operation) {
             return Ok(Some(Self { judged: desk, operation, own: None }));
         }
         let Authority::Granted(grant) = &caller.authority else { return Ok(None) };
@@ -67,7 +67,7 @@ impl Reader {
 
     /// Denies access if the caller's purpose of use is not accepted.
     pub(crate) async fn check(&self, gateway: &Gateway, caller: &Caller) -> Result<(), ApiError> {
-        check_purpose(gateway, caller, (self.judged.clone(), self.operation)).await
+        check_purpose(gateway, caller, self.judged.clone(), self.operation).await
     }
 
     /// Returns the keys of the records whose audit trails the reader is restricted to.
