@@ -65,11 +65,10 @@ pub(crate) fn execute_plan(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec
             .with_wall_speed(plan.wall_speed)
             .with_loss_condition(expendable_hosts(plan.topology, &seen));
     let stores = Stores::new(plan, &world);
-    let shared = (&seen, &ledger, &stores);
     let trial = if let Topology::Part(part) = plan.topology {
-        trials::begin(&mut world, plan, part, shared)
+        trials::begin(&mut world, plan, part, &seen, &ledger, &stores)
     } else {
-        populate(&mut world, plan, shared);
+        populate(&mut world, plan, &seen, &ledger, &stores);
         None
     };
     let look = |world: &World| interpose::set_now_micros(world.now_micros());
@@ -124,7 +123,13 @@ fn marks() -> BTreeMap<String, u64> {
     marks.into_iter().map(|mark| (mark.id.to_owned(), mark.count)).collect()
 }
 
-fn populate(world: &mut World, plan: &RunPlan, (seen, ledger, stores): trials::RunShared<'_>) {
+fn populate(
+    world: &mut World,
+    plan: &RunPlan,
+    seen: &SharedSamples,
+    ledger: &SharedLedger,
+    stores: &Stores,
+) {
     let nodes = plan.topology.nodes();
     match &stores.cluster {
         Some(cluster) => world.add(STORE_HOST, 0, fdb_program(cluster.clone())),

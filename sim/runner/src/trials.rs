@@ -23,8 +23,6 @@ pub(crate) use crate::evidence::RunVerdict;
 
 /// Checks a trial after its simulation has ended.
 pub(crate) type TrialChecker = Box<dyn FnOnce(&World) -> RunVerdict>;
-/// The state shared by the host programs of a run.
-pub(crate) type RunShared<'a> = (&'a SharedSamples, &'a SharedLedger, &'a Stores);
 
 /// Adds a component to a world. Returns the trial's own checker, or `None` if it produces the same
 /// evidence as a full run.
@@ -32,7 +30,9 @@ pub(crate) fn begin(
     world: &mut World,
     plan: &RunPlan,
     part: ComponentTrial,
-    shared: RunShared<'_>,
+    seen: &SharedSamples,
+    ledger: &SharedLedger,
+    stores: &Stores,
 ) -> Option<TrialChecker> {
     match part {
         ComponentTrial::Store => Some(store::begin(world, plan)),
@@ -41,7 +41,7 @@ pub(crate) fn begin(
         ComponentTrial::Ward => Some(ward::begin(plan)),
         ComponentTrial::Plan => Some(plan::begin(plan)),
         ComponentTrial::Shards => {
-            shards::begin(world, plan, shared);
+            shards::begin(world, plan, seen, ledger, stores);
             None
         }
     }

@@ -251,8 +251,8 @@ async fn store_group(
     let mut group = exchange.gateway.runtime.group();
     let mut members = Vec::with_capacity(parts.len());
     // The group requires its members in entity id order.
-    for part in parts {
-        members.push(prepare(exchange, &mut group, origin, operation, part).await?);
+    for (owner, part) in parts {
+        members.push(prepare(exchange, &mut group, origin, operation, owner, part).await?);
     }
     group.commit().await?;
     let mut outcomes = Vec::with_capacity(members.len());
@@ -271,7 +271,8 @@ async fn prepare(
     group: &mut Group,
     origin: &Origin,
     operation: &str,
-    (owner, part): (EntityId, OwnerWrites),
+    owner: EntityId,
+    part: OwnerWrites,
 ) -> Result<PendingMember, SubmitError> {
     let OwnerWrites { writes, rows, preconditions, is_requested } = part;
     let writes = writes.into_iter().map(|(_, write)| write).collect();

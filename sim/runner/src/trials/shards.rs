@@ -15,12 +15,18 @@ use sim_world::{Seed, World};
 use self::client::{RequestQueue, SharedQueue};
 use self::moves::ShardMoves;
 use self::node::NodeProgram;
-use super::RunShared;
+use crate::hospital::SharedLedger;
 use crate::plan::RunPlan;
-use crate::setup::STORE_HOST;
-use crate::stores::fdb_program;
+use crate::setup::{STORE_HOST, SharedSamples};
+use crate::stores::{Stores, fdb_program};
 
-pub(super) fn begin(world: &mut World, plan: &RunPlan, (seen, ledger, stores): RunShared<'_>) {
+pub(super) fn begin(
+    world: &mut World,
+    plan: &RunPlan,
+    seen: &SharedSamples,
+    ledger: &SharedLedger,
+    stores: &Stores,
+) {
     if let Some(cluster) = &stores.cluster {
         world.add(STORE_HOST, 0, fdb_program(cluster.clone()));
     }

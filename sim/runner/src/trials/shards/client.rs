@@ -73,8 +73,6 @@ pub(super) struct RequestQueue {
 }
 
 pub(super) type SharedQueue = Rc<RefCell<RequestQueue>>;
-/// The queue, the ledger and the timetable.
-pub(super) type ClientContext<'a> = (&'a SharedQueue, &'a SharedLedger, Timetable);
 
 impl RequestQueue {
     pub(super) fn new(plan: &RunPlan) -> Self {
@@ -92,13 +90,17 @@ impl RequestQueue {
 pub(super) async fn work(
     runtime: &Runtime,
     context: &HostContext,
-    desk: ClientContext<'_>,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
+    times: Timetable,
     moves: &ShardMoves,
 ) {
-    close_abandoned_attempts(context, desk);
-    let working = join_all((0..CLIENTS).map(|client| work_as(runtime, context, client, desk)));
-    let hurrying = write_to_the_last_owner(runtime, context, desk, moves);
-    join3(working, work_on_groups(runtime, context, desk), hurrying).await;
+    close_abandoned_attempts(context, queue, ledger);
+    let working = join_all(
+        (0..CLIENTS).map(|client| work_as(runtime, context, client, queue, ledger, times)),
+    );
+    let hurrying = write_to_the_last_owner(runtime, context, queue, ledger, times, moves);
+    join3(working, work_on_groups(runtime, context, queue, ledger, times), hurrying).await;
     std::future::pending().await
 }
 
@@ -107,7 +109,9 @@ pub(super) async fn work(
 async fn write_to_the_last_owner(
     runtime: &Runtime,
     context: &HostContext,
-    desk @ (queue, _, times): ClientContext<'_>,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
+    times: Timetable,
     moves: &ShardMoves,
 ) {
     let client = MOVE_RACE_CLIENT + u32::from(context.host);
@@ -135,7 +139,7 @@ async fn write_to_the_last_owner(
                     let command_id = CommandId::new(format!("h{}", queue.serial));
                     NamedRequest { client, source, command_id, ask: Rc::new(ask), order: None }
                 };
-                attempt(runtime, context, named, desk).await;
+                attempt(runtime, context, named, queue, ledger).await;
             }
         };
         join_all((0..MOVE_RACE_COMMANDS).map(one)).await;
@@ -144,18 +148,24 @@ async fn write_to_the_last_owner(
 
 /// Runs a client that changes two patients atomically, waiting if another group has locked either
 /// of them.
-async fn work_on_groups(runtime: &Runtime, context: &HostContext, desk: ClientContext<'_>) {
+async fn work_on_groups(
+    runtime: &Runtime,
+    context: &HostContext,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
+    times: Timetable,
+) {
     let client = GROUP_CLIENT + u32::from(context.host);
     let source = SourceId::new(format!("c{client}x{}", context.incarnation));
-    while context.time.outside_micros() < desk.2.last_micros {
-        attempt_group(runtime, context, client, &source, desk).await;
+    while context.time.outside_micros() < times.last_micros {
+        attempt_group(runtime, context, client, &source, queue, ledger).await;
         tokio::time::sleep(Duration::from_millis(context.rng.below(GROUPS_MS))).await;
     }
 }
 
 /// Completes the attempts of the node's previous incarnation with an unknown outcome, since its
 /// clients no longer exist.
-fn close_abandoned_attempts(context: &HostContext, (queue, ledger, _): ClientContext<'_>) {
+fn close_abandoned_attempts(context: &HostContext, queue: &SharedQueue, ledger: &SharedLedger) {
     let open = queue.borrow_mut().open.remove(&context.host).unwrap_or_default();
     let mut ledger = ledger.borrow_mut();
     for at in open {
@@ -163,18 +173,25 @@ fn close_abandoned_attempts(context: &HostContext, (queue, ledger, _): ClientCon
     }
 }
 
-async fn work_as(runtime: &Runtime, context: &HostContext, client: u32, desk: ClientContext<'_>) {
-    let (queue, _, times) = desk;
+async fn work_as(
+    runtime: &Runtime,
+    context: &HostContext,
+    client: u32,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
+    times: Timetable,
+) {
     let client = u32::from(context.host) * CLIENTS + client;
     let source = SourceId::new(format!("c{client}x{}", context.incarnation));
     while context.time.outside_micros() < times.last_micros {
         if context.rng.chance_permille(MULTI_PATIENT_PERMILLE) {
-            audit_multi_patient_read(runtime, context, desk).await;
+            audit_multi_patient_read(runtime, context, queue, ledger).await;
         }
         let is_calm = context.time.outside_micros() > times.heal_micros + BURSTS_END_MICROS;
         let batch =
             next_batch(&mut queue.borrow_mut(), context, client, &source, is_calm, runtime.now());
-        join_all(batch.into_iter().map(|named| attempt(runtime, context, named, desk))).await;
+        join_all(batch.into_iter().map(|named| attempt(runtime, context, named, queue, ledger)))
+            .await;
         let pause = context.rng.below(PAUSE_MS);
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
@@ -229,7 +246,8 @@ async fn attempt_group(
     context: &HostContext,
     client: u32,
     source: &SourceId,
-    (queue, ledger, _): ClientContext<'_>,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
 ) {
     let now = || context.time.outside_micros();
     let (asks, command_id) = {
@@ -270,7 +288,8 @@ async fn attempt_group(
 async fn audit_multi_patient_read(
     runtime: &Runtime,
     context: &HostContext,
-    (queue, ledger, _): ClientContext<'_>,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
 ) {
     let (patients, command_id) = {
         let mut queue = queue.borrow_mut();
@@ -369,7 +388,8 @@ async fn attempt(
     runtime: &Runtime,
     context: &HostContext,
     named: NamedRequest,
-    (queue, ledger, _): ClientContext<'_>,
+    queue: &SharedQueue,
+    ledger: &SharedLedger,
 ) {
     let now = || context.time.outside_micros();
     let at = ledger.borrow().operations.len();

@@ -111,7 +111,7 @@ impl NodeProgram {
             serve(runtime.clone(), context),
             self.follow(&runtime, context),
             self.check_at_end(&runtime, context),
-            work(&runtime, context, (&self.queue, &self.ledger, self.times), &self.moves),
+            work(&runtime, context, &self.queue, &self.ledger, self.times, &self.moves),
         );
         tokio::select! {
             _ = stopping.wait_for(|stop| *stop) => {}
