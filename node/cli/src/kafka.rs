@@ -49,8 +49,8 @@ fn client(brokers: &str) -> ClientConfig {
 fn producer(brokers: &str) -> Result<rdkafka::producer::FutureProducer, Failure> {
     let mut config = client(brokers);
     config.set("enable.idempotence", "true").set("message.timeout.ms", "30000");
-    // Apply only the broker's size limit, so that any consumed message can be written to another
-    // topic.
+    // Raise the client's size limit so that only the broker's applies. Any consumed message can
+    // then be written to another topic.
     config.set("message.max.bytes", "1000000000");
     config.create().map_err(|error| failed(&error))
 }

@@ -16,8 +16,8 @@ pub(crate) const DEFAULT_NODE_URL: &str = "http://127.0.0.1:8080";
 /// The profile used if none is specified.
 const DEFAULT_PROFILE: &str = "default";
 const PROFILES_FILE: &str = "profiles.toml";
-/// Purposes of use that are fixed for their commands. The configured purpose applies to patient
-/// access and does not override them.
+/// Purposes of use that the configured purpose does not override. A command that defaults to one of
+/// these keeps it, because the configured purpose is meant for access to patient records.
 const FIXED_PURPOSES: [&str; 2] = ["HSYSADMIN", "PATRQT"];
 const KEYS: [&str; 6] = ["to", "purpose", "principal", "token", "authority", "identity"];
 
@@ -31,7 +31,7 @@ pub const HELP: &str = "Settings that need not be repeated:
   Precedence, highest first: options, the environment, the profile, the last `medulla login`,
   the default. Bench and the servers ignore these settings.";
 
-/// The settings from one source.
+/// The settings from one source: the environment, a profile or the last login.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SettingsLayer {

@@ -7,8 +7,8 @@ pub const CALLS_QUEUED_MAX: usize = 4_096;
 pub const CALLS_IN_FLIGHT_MAX: usize = 1_024;
 /// The maximum number of items in a batch. The server rejects larger batches.
 pub const BATCH_ITEMS_MAX: usize = 1_024;
-/// The maximum number of pushes that a subscription buffers for the application. A full buffer
-/// applies backpressure to the server.
+/// The maximum number of pushes (batches of alert changes) that a subscription buffers for the
+/// application. A full buffer applies backpressure to the server.
 pub const SUBSCRIPTION_PUSHES_MAX: usize = 4;
 /// The keepalive interval of a subscription, in milliseconds. The client waits this long again for
 /// the response before it reconnects.

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use crate::error::ClientError;
 use crate::model::{AlertItem, Position};
 
-/// The items of one push; the last one carries the position.
+/// The alert changes that the server pushed in one call. Only the last one has a resume cursor.
 pub(crate) type PushBatch = Vec<AlertItem>;
 
 /// A stream of alert changes. Dropping it ends the subscription.

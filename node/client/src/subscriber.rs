@@ -1,5 +1,5 @@
 //! Self-recovering subscriptions. After a lost connection, a subscription resumes after the last
-//! item delivered to the application. Each push is delivered atomically.
+//! item delivered to the application. Each batch that the server pushes is delivered atomically.
 
 use std::cell::RefCell;
 use std::rc::Rc;

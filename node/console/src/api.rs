@@ -26,9 +26,9 @@ pub(crate) struct Api {
     pub(crate) token: Option<String>,
     /// The purpose of use.
     pub(crate) purpose: &'static str,
-    /// The work areas (desks) that the node allows this user, or `None` to send every request.
-    /// Requests for other areas are not sent, because each page view would otherwise add denials to
-    /// the audit log.
+    /// The work areas ("desks") that the user may access: groups of endpoints that are authorised
+    /// together, such as `alerts`. Requests for other areas are not sent, because each page view
+    /// would otherwise add denials to the audit log. `None` sends every request.
     pub(crate) desks: Option<Arc<Vec<String>>>,
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Page {
     pub(crate) follows: UpdateTrigger,
 }
 
-/// The navigation entry of wall displays, which are rendered without navigation.
+/// The value of `Page::at` for a ward's wall display, which is rendered without navigation.
 pub(crate) const WALL: &str = "wall";
 
 /// The live-update URL of a static page, for which only the session is monitored.
@@ -50,8 +50,8 @@ struct MenuEntry {
     name: &'static str,
     address: &'static str,
     title: &'static str,
-    /// The entry is shown to users who may access any of these work areas, or to all users if the
-    /// list is empty.
+    /// The entry is shown to users who may access any of these work areas (groups of API endpoints,
+    /// such as `alerts`), or to all users if the list is empty.
     desks: &'static [&'static str],
 }
 

@@ -21,8 +21,8 @@ pub(crate) struct Visit {
     pub(crate) api: Api,
     /// The audit scope of this page view, which counts as one access to each record shown.
     pub(crate) view: Arc<PageView>,
-    /// The user's purposes of use and the work areas that each allows. Empty until
-    /// `with_permissions` is called.
+    /// The user's purposes of use and the work areas (groups of API endpoints) that each allows.
+    /// Empty until `with_permissions` is called.
     pub(crate) mine: Vec<MyPurpose>,
     pub(crate) session: Option<BrowserSession>,
     /// The outcome of the previous action.

@@ -148,7 +148,8 @@ pub(crate) fn generate(plan: Plan, ends_at: Timestamp) -> Generated {
     Generated { messages, oracle: day.oracle, second_scale, calendar, span_seconds: span }
 }
 
-/// Converts facts to messages, and injects delays, duplicates and invalid messages.
+/// Converts simulated events (`Fact`s) to messages, and injects delays, duplicates and invalid
+/// messages.
 struct Sender<'a> {
     plan: Plan,
     span: i64,

@@ -1,6 +1,7 @@
 //! The FHIR R4 REST interface (<https://hl7.org/fhir/R4/http.html>). Each handler parses the
 //! request, calls one interaction and converts its result to an HTTP response. Resource semantics
-//! are in `schema-fhir`, and decisions are made by the entities.
+//! are in `schema-fhir`, and writes are accepted or rejected by the entities (the patient, device
+//! and other actors).
 
 use std::sync::Arc;
 

@@ -57,7 +57,7 @@ struct BoundSubscription {
     serial: u64,
     gateway: Gateway,
     served: ServedSubscription,
-    /// The authorization of the app that bound the subscription.
+    /// The id of the SMART authorization under which an app bound the subscription.
     holder: Option<String>,
     /// The number of the last event sent. Its receipt is confirmed later by a pong.
     last_sent: u64,

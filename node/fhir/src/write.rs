@@ -272,9 +272,9 @@ async fn write_matches(
     }
 }
 
-/// Returns whether policies allow the caller to write resources of this type at all. Each entity
-/// then checks its own resources. For a caller who may only record consents, this is true for
-/// Consent and Bundle.
+/// Returns whether policies allow the caller to write resources of this type at all. The patient or
+/// other entity that stores a resource authorises the individual write later. For a caller who may
+/// only record consents, this is true for Consent and Bundle.
 fn may_write(exchange: &Exchange, method: &str, entity: &EntityId, operation: &str) -> bool {
     let action = match method {
         "POST" => AuditAction::Create,

@@ -1,5 +1,6 @@
-//! Synchronises the accounts and certificates that administrators store in addition to the
-//! directory file. Every node of the site applies changes within seconds.
+//! Synchronises the accounts and certificates that administrators manage at runtime. They are kept
+//! in the store and supplement those in the user directory file. Every node of the site applies
+//! changes within seconds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,8 +12,7 @@ use tokio::sync::watch;
 use crate::authorizations::follow_revocations;
 use crate::context::Gateway;
 
-/// The name of the row kind under which accounts are stored. A new version of the row format would
-/// use a different name.
+/// The namespace of the rows that store accounts. A new row format would use a different one.
 const KIND: &str = "people1";
 /// The interval between polls for changes, in milliseconds.
 const POLL_MS: u64 = 1_000;
@@ -68,7 +68,7 @@ pub async fn begin(gateway: &Gateway) {
     }
 }
 
-/// Updates the stored entry for a name on all nodes. This node applies the change immediately.
+/// Updates the stored account `name` for all nodes. This node applies the change immediately.
 ///
 /// # Errors
 ///

@@ -1,8 +1,8 @@
 //! A change feed of alerts and scores, whatever caused the change: messages, devices, timers or
-//! users. The audit log identifies every entity that a commit changed. A watcher therefore reads
-//! the log from its cursor, queries the changed patients (which audits the read), and receives the
-//! differences. Significant alert changes are sent five times per second, and all other changes
-//! once per second.
+//! users. The audit log identifies every entity that a commit changed. A watcher (one subscriber's
+//! task) therefore reads the log from its cursor, queries the changed patients (which audits the
+//! read), and receives the differences. Significant alert changes are sent five times per second,
+//! and all other changes once per second.
 //!
 //! A slow watcher is never sent a backlog; it receives the current state instead. A watcher that
 //! reconnects with a cursor receives the changes since that cursor.
@@ -36,7 +36,8 @@ use crate::limits::{
 pub use cursor::FeedPosition;
 pub use tail::{ChangedEntities, watch_changed_entities};
 
-/// Number of patients whose open alerts are sent between two cursors.
+/// Number of patients per page of the initial listing of open alerts. A resume cursor is sent after
+/// each page.
 const PAGE_PATIENTS: usize = 100;
 
 /// An event for a watcher.

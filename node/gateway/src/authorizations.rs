@@ -140,7 +140,8 @@ pub async fn add(
     change(gateway, principal, add).await
 }
 
-/// Consumes the code or refresh token of a generation. Its successor is valid until `expires_at`.
+/// Consumes the code or refresh token with the given `Authorization::generation`. The token that
+/// replaces it is valid until `expires_at`.
 ///
 /// # Errors
 ///

@@ -81,7 +81,8 @@ pub enum ClusterOperation {
     FinishUpgrade,
 }
 
-/// The runtime status of a node, in addition to its entry in the plan.
+/// The runtime status of a node, in addition to its entry in the control plane's shard placement
+/// plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeReport {
     /// The node's recent activity, or `None` if it does not respond.
@@ -121,7 +122,7 @@ pub trait ClusterOperations: Send + Sync {
     /// Returns the control plane's view of every node.
     fn nodes(&self) -> Vec<Value>;
 
-    /// Returns every shard in the plan, with the reason if it is not open.
+    /// Returns every shard in the placement plan, with the reason if it is not open.
     fn shards(&self) -> Vec<Value>;
 
     /// Returns a counter that increases whenever the control plane reports an event.
@@ -139,7 +140,7 @@ pub trait ClusterOperations: Send + Sync {
         Box::pin(async { BTreeMap::new() })
     }
 
-    /// Returns the audit log heads anchored in the cluster (AUD-2).
+    /// Returns the signed tree heads of the audit logs that the control plane has recorded (AUD-2).
     fn audit_anchors(&self) -> Vec<SignedTreeHead>;
 
     /// Returns every stored policy, including withdrawn ones.
@@ -155,6 +156,6 @@ pub trait ClusterOperations: Send + Sync {
     /// planner is not moving shards.
     fn control(&self) -> BoxFuture<'_, Value>;
 
-    /// Performs an operation, and returns once it is decided.
+    /// Performs an operation, and returns once the control plane has accepted or rejected it.
     fn operate(&self, operation: ClusterOperation) -> BoxFuture<'_, Result<Value, ApiError>>;
 }

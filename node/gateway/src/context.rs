@@ -19,11 +19,12 @@ use crate::config::IngestLimits;
 use crate::receipt::Receipt;
 use crate::shared_state::SharedState;
 
-/// Number of partitions of a partitioned directory. It must never decrease, because stored
-/// resources are not moved.
+/// Number of directory entities over which each of the `PARTITIONED_TYPES` is spread. A directory
+/// entity stores resources that belong to no patient. The number must never decrease, because
+/// stored resources are not moved.
 const DIRECTORY_PARTS: u64 = 64;
-/// Types whose directories are partitioned, because a hospital network has tens of thousands of
-/// them. They belong to no patient.
+/// Resource types that are spread over several directory entities, because a hospital network has
+/// tens of thousands of such resources. They belong to no patient.
 const PARTITIONED_TYPES: [&str; 12] = [
     "Endpoint",
     "HealthcareService",

@@ -1,5 +1,5 @@
-//! Lets ingestion take a record's corrections into account when it looks up the item that a message
-//! refers to.
+//! Lets ingestion find resources ("items") that a correction has affected. A correction is a user's
+//! action that moves misfiled data to another patient or retracts it.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +37,8 @@ pub fn resend_rejection(correction: &Correction) -> SubmitError {
     SubmitError::Rejected(Rejection::invalid(ErrorCode::CorrectionRefused, reason, note))
 }
 
-/// The latest correction of an item in a record, with the item's entry.
+/// The latest correction of an item: the patient record, the correction, and the correction's entry
+/// for that item.
 pub type LatestChange<'a> = (&'a EntityId, &'a Correction, &'a CorrectedItem);
 
 /// The items that corrections have added to or removed from a patient's merged records. A moved
@@ -102,8 +103,8 @@ impl CorrectedItems {
         keys.into_iter().filter_map(|key| self.latest((resource_type, &key.id))).collect()
     }
 
-    /// Returns the latest changes to the items that a sender identifies by one name. `first_id`
-    /// returns the ID that is derived from that name in a given record.
+    /// Returns the latest corrections of the items that share one sender's identifier, such as an
+    /// order number. `first_id` derives the resource ID from that identifier for a given record.
     ///
     /// # Errors
     ///

@@ -25,7 +25,8 @@ const CACHE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The list of a tenant's stored definitions of one type.
 #[derive(Debug, Default)]
 pub struct Catalogue {
-    /// The end of the journal of the directory entity, which advances with every change.
+    /// The key of the last journal event of the entity that stores the definitions. It changes with
+    /// every write, so it shows whether this list is stale.
     at: Option<Bytes>,
     /// The entries, by resource ID.
     pub entries: BTreeMap<String, Entry>,
@@ -64,7 +65,7 @@ struct DefinitionCache {
 
 impl StoredDefinitions {
     fn lock_cache(&self) -> MutexGuard<'_, DefinitionCache> {
-        // The cache is consistent between statements, so a poisoned lock is safe to use.
+        // A panic cannot leave the cache inconsistent, so a poisoned lock is safe to use.
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -65,8 +65,8 @@ pub struct Disclosure {
 }
 
 impl Disclosure {
-    /// Starts a disclosure. The audit record is filed under the entity `desk`, and policies are
-    /// evaluated for `operation`.
+    /// Starts a disclosure. The audit record is filed under `desk`, the entity that represents the
+    /// endpoint rather than a patient. Policies are evaluated for `operation`.
     pub fn new(gateway: &Gateway, caller: &Caller, desk: EntityId, operation: &str) -> Self {
         let (gateway, caller, operation) = (gateway.clone(), caller.clone(), operation.to_owned());
         Self { gateway, caller, desk, operation, source: "api", patients: BTreeSet::new() }
@@ -127,7 +127,7 @@ impl Disclosure {
         let (runtime, patients) = (&self.gateway.runtime, Vec::from_iter(self.patients));
         match &self.caller.view {
             None => runtime.record_touching(draft, &patients).await?,
-            // A page that remains open audits each patient only once.
+            // A console page that refreshes itself audits each patient only once.
             Some(view) => {
                 let look = view.begin_access(&self.desk, &self.operation).await;
                 let unseen = view.unseen(&patients);

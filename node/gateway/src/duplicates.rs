@@ -182,7 +182,8 @@ impl<'a> DuplicateFinder<'a> {
         Ok(None)
     }
 
-    /// Returns the surviving records that may match these features, each with its best comparison.
+    /// Returns the surviving (not retired) records that may match the given demographic features,
+    /// each with its best comparison.
     ///
     /// # Errors
     ///
@@ -284,7 +285,8 @@ impl<'a> DuplicateFinder<'a> {
         self.transitive_pairs(&members, &links).await
     }
 
-    /// Returns all pairs that resemble each other, and all pairs that are in the same group.
+    /// Clusters `members` into groups that may each be one person. Returns the directly similar
+    /// pairs (`links`), plus the other pairs whose records fall into the same group.
     async fn transitive_pairs(
         &mut self,
         members: &[EntityId],

@@ -49,7 +49,7 @@ pub(crate) struct StalledFeeds(Mutex<Stalls>);
 
 impl StalledFeeds {
     fn valid(&self, now: Timestamp) -> MutexGuard<'_, Stalls> {
-        // The map is consistent between statements, so a poisoned lock is safe to use.
+        // A panic cannot leave the map inconsistent, so a poisoned lock is safe to use.
         let mut stalls = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         stalls.retain(|_, stall| stall.is_valid(now));
         stalls

@@ -28,7 +28,7 @@ pub struct HistoryPosition {
     pub record: u64,
     /// The sequence number of the event in the record's journal.
     pub sequence: u64,
-    /// The index of the item within the event.
+    /// The index of the item within its event. An event with several scores yields one item each.
     pub part: u8,
 }
 
@@ -282,7 +282,8 @@ impl RecordWalk {
         Ok(self.ready.front().map(|item| item.place))
     }
 
-    /// Queues the items of a journal row that have the moment's clinical time.
+    /// Queues the history items in the journal row of `moment` whose clinical time is that of
+    /// `moment`.
     fn take(&mut self, moment: &Moment<Event>, wanted: &HistoryQuery) {
         let record = &moment.row.record;
         if record.recorded_at > wanted.known_at {
@@ -292,8 +293,8 @@ impl RecordWalk {
         let is_misfiled = |(event, sequence): (&Event, u64)| {
             is_superseded(&self.record.corrections, sequence, record.message.as_ref(), event)
         };
-        // Omit scores that were calculated from a misfiled value when it arrived, together with
-        // that value.
+        // If a correction removed a value in this row as misfiled, also omit the scores that were
+        // calculated when the value arrived.
         let has_misfiled_value = !self.record.corrections.is_empty()
             && events()
                 .any(|one| matches!(one.0, Event::ObservationRecorded { .. }) && is_misfiled(one))

@@ -1,6 +1,6 @@
-//! Ids for items that share a number. The first item has the id derived from the number, and
-//! further items get the following ids in a fixed sequence, so that all can be found without an
-//! index.
+//! Resource ids for distinct items, such as orders or claims, to which a sender gave the same
+//! number. The first item has the id derived from the number, and further items get the following
+//! ids in a fixed sequence, so that all can be found without an index.
 
 use crate::ids::derived_id;
 

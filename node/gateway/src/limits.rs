@@ -62,8 +62,8 @@ pub const BASELINE_RECORDS_PER_BATCH_MAX: usize = 50_000;
 /// The interval between access baseline batches, in milliseconds.
 pub const BASELINE_INTERVAL_MS: u64 = 5_000;
 
-/// The maximum number of audit records that a watcher scans per shard in one poll. Above it, the
-/// watcher starts over.
+/// The maximum number of audit records that a watcher (an alert feed subscriber) scans per shard in
+/// one poll. If there are more, it is sent all open alerts again instead.
 pub const WATCH_RECORDS_MAX: usize = 10_000;
 
 /// The maximum number of changes queued for one watcher.

@@ -1,6 +1,6 @@
-//! Finds the records that have been merged into one patient. An item remains in the record that
-//! received it, so that an unmerge also separates the items. An update under any of the identifiers
-//! must therefore search all of the records.
+//! Finds the records that have been merged into one patient. A resource remains in the record that
+//! received it, so that an unmerge also separates the resources. An update under any of the
+//! patient's identifiers must therefore search all of the records.
 
 use actors_patient::Patient;
 use actors_runtime::{SubmitError, load};
@@ -21,8 +21,8 @@ pub async fn records(
     Ok(read(snapshot, patient).await?.0)
 }
 
-/// Returns a record and all records merged with it, and the items that corrections have changed in
-/// them.
+/// Returns a record and all records merged with it, and the resources that corrections of misfiled
+/// data have added to or removed from them.
 ///
 /// # Errors
 /// Returns [`SubmitError`] if the store cannot be read.
@@ -47,8 +47,8 @@ async fn read(
             corrections.push((record.clone(), state.corrections));
         }
         let mut linked: Vec<EntityId> = state.links.into_keys().collect();
-        // The survivor's link is authoritative, because the retired record is notified of an
-        // unmerge later.
+        // Follow the merge only if the surviving record still links back. After an unmerge, the
+        // retired record's `merged_into` is cleared only later.
         if let Some((survivor, _)) = state.merged_into.filter(|(one, _)| !records.contains(one))
             && load::load::<Patient>(snapshot, &survivor).await?.state.links.contains_key(&record)
         {

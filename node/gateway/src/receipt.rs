@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub enum Content {
     /// Patient data. Requires an access decision for each patient, and an audit record of it.
     PatientData,
-    /// The audit log, unfiled input or statistics. Requires an access decision for the functional
-    /// area that contains the data, and an audit record.
+    /// The audit log, input not filed under a patient, or statistics. Requires an access decision
+    /// for the functional area that contains the data, and an audit record.
     Restricted,
     /// The outcome of the caller's own command or earlier request, which was authorised and audited
     /// when it ran.

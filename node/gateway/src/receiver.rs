@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 const EVENT_NAMES: &str =
     "adt, a specific trigger such as adt-a01, results, vital-signs, scores or alerts";
 
-/// The events that a receiver subscribes to. Stored so that every node numbers the same events.
+/// The events that a receiver subscribes to. The filter is stored, so that all nodes agree on which
+/// events get a sequence number in the receiver's queue.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReceiverFilter {

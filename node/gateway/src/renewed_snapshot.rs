@@ -1,7 +1,7 @@
 //! A self-renewing snapshot for reads that outlast the lifetime of a store version, such as
 //! planning a large bundle. When its version expires, it switches to the latest one. Correctness
-//! does not depend on reading a single version, because a plan's preconditions verify its
-//! assumptions.
+//! does not depend on reading a single version, because the resulting writes have preconditions
+//! that recheck what was read when they commit.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -120,8 +120,8 @@ pub async fn newest(
     Ok(stored.map(|stored| (owner, stored)))
 }
 
-/// Returns the owner row of a resource and its precondition, which fails if another entity has
-/// concurrently become the owner of a new resource with this id.
+/// Returns the index row that records a resource's owner, and a commit precondition. The
+/// precondition fails if another entity has concurrently created a resource with this id.
 pub fn owner_row(
     entity: &EntityId,
     resource_type: &str,
@@ -137,8 +137,8 @@ pub fn owner_row(
 }
 
 /// Returns the key of the row that will be written when the resource next moves to another owner. A
-/// write to the owner that was read from a snapshot must require this row to be absent. Otherwise a
-/// concurrent move could leave the resource with two owners.
+/// caller that looked up the owner in a snapshot must make its write conditional on this row being
+/// absent. Otherwise a concurrent move could leave the resource with two owners.
 ///
 /// # Errors
 ///

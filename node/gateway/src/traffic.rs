@@ -87,7 +87,7 @@ impl std::fmt::Debug for Arrivals {
 
 impl Arrivals {
     fn lock_state(&self) -> MutexGuard<'_, ArrivalsState> {
-        // The counts are consistent between statements, so a poisoned lock is safe to use.
+        // A panic cannot leave the counts inconsistent, so a poisoned lock is safe to use.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -67,7 +67,7 @@ impl Waveforms {
         for observation in observations {
             let Some(device) = &observation.device else { continue };
             let Some((unit, stretch)) = stretch(observation) else { continue };
-            // Each waveform is consistent between statements, so a poisoned lock is safe to use.
+            // A panic cannot leave a waveform inconsistent, so a poisoned lock is safe to use.
             let mut devices = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             if devices.len() >= DEVICES_MAX && !devices.contains_key(device) {
                 let oldest = devices.iter().min_by_key(|(_, held)| held.heard_at);

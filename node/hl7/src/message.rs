@@ -55,7 +55,8 @@ pub use to_fhir::{
 /// Media type of HL7 v2 in its classic encoding.
 pub const CONTENT_TYPE: &str = "x-application/hl7-v2+er7";
 
-/// The marker in the id of a command that stores the remaining resources of a message.
+/// The marker in the id of a follow-up command, which stores FHIR resources that were not committed
+/// with the message's main command.
 pub const CONTINUATION: &str = "+resources-";
 
 /// The outcome of a message.

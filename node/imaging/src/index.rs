@@ -304,8 +304,8 @@ pub(crate) fn outdated_marker_row(
     set(of(index(OUTDATED_STUDY, owner.tenant()).text(study), owner), &at)
 }
 
-/// Returns the range in which a new marker would conflict, and the mutations that clear a study's
-/// outdated markers.
+/// Returns the key range of a study's outdated markers and the mutations that clear them. The range
+/// is used for conflict detection, so that a marker written concurrently is not missed.
 pub(crate) async fn clear_outdated_markers(
     snapshot: &dyn Snapshot,
     tenant: &TenantId,

@@ -26,8 +26,8 @@ pub const READS_PER_SNAPSHOT_MAX: usize = 100;
 pub const CONFLICT_RETRIES_MAX: usize = 8;
 /// Maximum number of records merged into one patient, directly or indirectly.
 pub const MERGED_RECORDS_MAX: usize = 1_000;
-/// Maximum number of patients with several record numbers whose history is cached. The history of
-/// other patients is read again.
+/// Maximum number of patients whose history of replaced record numbers is cached. For further
+/// patients, it is read from the journal each time.
 pub const RENUMBERED_PATIENTS_MAX: usize = 10_000;
 /// Number of bytes at the start of a file within which the transfer syntax is expected.
 pub const FILE_META_BYTES: usize = 1_024;

@@ -44,7 +44,8 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// Sends the files and waits for all responses. Returns the remaining message limit.
+    /// Sends the files and waits for all responses. `left` limits the number of messages to send,
+    /// and the unused remainder of that limit is returned.
     ///
     /// # Errors
     /// Returns [`Failure::Failed`] if a worker panics.

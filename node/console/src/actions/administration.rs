@@ -108,7 +108,7 @@ pub(crate) async fn perform_action(visit: Visit, form: &Form, step: AdminAction)
     with_cookie(Redirect::to(&to).into_response(), notice.to_cookie())
 }
 
-/// Renders a new second factor on a page that cannot be reloaded.
+/// Renders a new TOTP secret for an authenticator app, on a page that cannot be reloaded.
 async fn show_second_factor(visit: Visit, words: &str, back: &str, address: &str) -> Response {
     let (_, secret) = address.split_once("secret=").unwrap_or_default();
     let secret: Vec<char> = secret.chars().take_while(|c| *c != '&').collect();

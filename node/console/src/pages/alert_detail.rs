@@ -15,7 +15,7 @@ use crate::parts::{self, score_badge, sign};
 use crate::visit::Visit;
 use crate::words::{self, instant};
 
-/// How long before an alert the comparison values are taken, in minutes.
+/// An alert's values are compared with those from this many minutes before it.
 const BEFORE_MINUTES: i64 = 1;
 
 pub(super) async fn panel(
@@ -77,7 +77,7 @@ async fn load_explanation(visit: &Visit, alert: &Alert, model: &str) -> Option<E
     found.ok()?.explanations.into_iter().next()
 }
 
-/// Loads the same score as it was before the alert.
+/// Loads the patient's score from `model` as of shortly before the alert, for comparison.
 async fn load_previous_score(visit: &Visit, alert: &Alert, model: &str) -> Option<Explanation> {
     let at = instant(&alert.observed_at)? - Duration::minutes(BEFORE_MINUTES);
     let at = url_encode(&at.to_rfc3339_opts(SecondsFormat::Secs, true));

@@ -1,5 +1,6 @@
-//! The NEWS2 and vital signs chart. Each vital sign has a lane with its scoring bands (Royal
-//! College of Physicians, NEWS2, chart 1), points, latest value and the age of that value.
+//! The NEWS2 and vital signs chart. Each vital sign has a lane (a horizontal strip of the chart)
+//! with its scoring bands (Royal College of Physicians, NEWS2, chart 1), points, latest value and
+//! the age of that value.
 
 use chrono::{DateTime, Utc};
 use maud::{Markup, html};
@@ -139,7 +140,8 @@ fn number(value: Option<&serde_json::Number>) -> Option<f64> {
 
 /// The data to plot.
 pub(super) struct ChartData<'a> {
-    /// The items that had been received by the as-of time, or all items in the current view.
+    /// The timeline items that had been received by the as-of time, or all items in the current
+    /// view.
     pub(super) items: &'a [TimelineItem],
     /// The items for the same period that were received later.
     pub(super) later: &'a [TimelineItem],

@@ -1,5 +1,6 @@
-//! The corrections page. It lists corrections with a revert action for each, records that may
-//! contain more than one person, and the items of one patient that can be moved or retracted.
+//! The page for correcting data that was filed under the wrong patient. It lists past corrections
+//! with a revert action for each, records that may contain more than one person, and the resources
+//! of one patient that can be moved or retracted.
 
 pub(crate) mod confirm;
 mod items;

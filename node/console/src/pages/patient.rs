@@ -154,9 +154,10 @@ impl Bedside {
     }
 }
 
-/// Returns the `known-at` parameter for an as-of time `at` at which the record did not exist yet.
-/// It is the time at which the last event before `at` was recorded. A later `known-at` would show
-/// less, because more of the data from before `at` had been evicted by then.
+/// Returns the `known-at` query parameter for viewing a time `at` whose data was only received
+/// afterwards, as in a migration. Its value is the time at which the last event before `at` was
+/// recorded. A later value would show less, because newer data evicts older data from the patient's
+/// state.
 async fn earliest_known_at(visit: &Visit, base: &str, at: &str) -> String {
     let last = format!("{base}/timeline?of=chart&order=newest&limit=1&to={at}");
     let last = visit.api.get::<Timeline>(&last).await.ok();

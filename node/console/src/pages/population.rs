@@ -128,8 +128,8 @@ fn findings_panel(findings: &[(&str, String, u64)], total: u64) -> Markup {
     )
 }
 
-/// Whether a count may be shown. The total is also shown, so neither the count nor its complement
-/// may be small. A complement of zero is allowed.
+/// Whether a count may be shown. The total is also shown, so neither the count nor the total minus
+/// the count may be below `PEOPLE_MIN`. A difference of zero is allowed.
 const fn may_disclose(number: u64, total: u64) -> bool {
     let others = total.saturating_sub(number);
     number >= PEOPLE_MIN && (others == 0 || others >= PEOPLE_MIN)

@@ -180,8 +180,8 @@ impl PatientPage<'_> {
             .map(|(word, kind)| (word, self.visit.with("kind", kind), kind == wanted))
             .into_iter()
             .collect();
-        // Omit scores and vital signs, which the lanes already show, and repeated triggers of an
-        // open alert.
+        // Omit scores and vital signs, which the NEWS2 chart already shows, and repeated triggers
+        // of an open alert.
         let is_notable = |item: &&TimelineItem| match item.kind.as_str() {
             "score" => false,
             "observation" => item.measure.as_deref().is_none_or(|one| !VITAL_SIGNS.contains(&one)),
@@ -231,7 +231,8 @@ impl PatientPage<'_> {
     }
 }
 
-/// Groups the results of one sample into one row, given as the first result and the count.
+/// Groups the results of one specimen into one timeline row. Returns the first item of each row and
+/// the number of items that the row represents.
 fn group_by_sample<'a>(items: &[&'a TimelineItem]) -> Vec<(&'a TimelineItem, usize)> {
     let mut shown: Vec<(&TimelineItem, usize)> = Vec::new();
     for item in items {

@@ -18,7 +18,7 @@ use crate::parts::{empty_state, outcome, panel, part, scroll, tabs, tag};
 use crate::visit::Visit;
 use crate::words::{capitalised, count, grouped, instant};
 
-/// The steps of a hand-off, in order.
+/// The steps of moving a shard to another node, in order.
 const STEPS: [&str; 5] = ["fence", "drain", "claim", "load", "open"];
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ApiFailure> {

@@ -1,4 +1,5 @@
-//! The state that the console keeps for sent and open pages.
+//! The console's in-memory state for live updates: pages that were sent to a browser, and pages
+//! that have an open event stream.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -16,7 +17,7 @@ pub(crate) struct SentPage {
     pub(crate) view: Arc<PageView>,
 }
 
-/// The most recently sent pages.
+/// Recently served pages whose event stream has not connected yet.
 #[derive(Default)]
 pub(crate) struct Views(pub(crate) Mutex<VecDeque<SentPage>>);
 

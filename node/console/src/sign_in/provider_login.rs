@@ -67,7 +67,7 @@ fn parameter(request: &Request, name: &str) -> String {
     all.find(|(known, _)| known == name).map(|(_, value)| value).unwrap_or_default()
 }
 
-/// Stores ASCII text in the cookies. Empty text deletes them.
+/// Stores the pending login, as ASCII text, split over several cookies. Empty text deletes them.
 fn with_pending(response: Response, text: &str) -> Response {
     let mut chunks = text.as_bytes().chunks(COOKIE_BYTES_MAX);
     (0..COOKIES_MAX).fold(response, |response, number| {

@@ -127,7 +127,7 @@ pub(super) fn label(own: &IdentifyingTerms, text: &str) -> Option<String> {
     (text.len() <= LABEL_LENGTH_MAX && is_plain && !own.occurs_in(text)).then(|| text.to_owned())
 }
 
-/// The code value of an item, if its coding scheme is public.
+/// The Code Value of a code sequence item, if its coding scheme is public.
 pub(super) struct Codes(Option<String>);
 
 impl Codes {

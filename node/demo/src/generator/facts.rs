@@ -267,8 +267,9 @@ impl Reporter<'_> {
             if let Some(ward) = patient.ward_at(at) {
                 let vitals = patient.course.vitals(&mut self.random, at);
                 waiting.push(fhir::reading(patient.person, &self.calendar.fhir(at), &vitals));
-                // Numbered feeds get no waveform. They are stored and forwarded, so a live waveform
-                // would imply an incorrect device clock.
+                // A device that sends sequence-numbered batches gets no waveform. Its batches are
+                // sent with a delay, so a live waveform alongside them would make its clock look
+                // wrong.
                 let is_hour = at % HOUR < READING_SECONDS;
                 if ward == Ward::Intensive && is_hour && feed != Feed::Numbered {
                     let key = format!("demo-{}-wave-{at}", fhir::device_id(patient.person));

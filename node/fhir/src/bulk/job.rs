@@ -28,9 +28,9 @@ pub(super) enum JobState {
 /// The position of the iteration over all owners.
 #[derive(Clone, Default, Serialize, Deserialize, PartialEq, Eq)]
 pub(super) struct WalkPosition {
-    /// The index of the current group of owners.
+    /// The index of the current `walk::Stage`: all entities of one kind, or an explicit list.
     pub(super) stage: usize,
-    /// The row key or offset within the group after which to continue.
+    /// The row key or offset within that stage after which to continue.
     pub(super) after: Vec<u8>,
 }
 

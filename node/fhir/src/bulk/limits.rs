@@ -1,4 +1,5 @@
-//! Limits of bulk exports (LIM-1).
+//! Limits of bulk exports (LIM-1). An owner is an entity that stores resources, such as a patient
+//! or a device.
 
 /// Maximum number of `_typeFilter` queries in one request.
 pub(super) const FILTERS_MAX: usize = 64;

@@ -47,7 +47,7 @@ pub(super) struct Exporter {
 pub(super) enum Exported {
     /// A stored resource.
     Stored(Box<StoredResource>),
-    /// A Patient resource generated for a patient who was received through another interface.
+    /// A Patient resource generated for a patient who was not written through FHIR.
     Person(Value),
 }
 

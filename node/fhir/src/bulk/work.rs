@@ -1,6 +1,7 @@
-//! Prepares an export. Counts the resources of each owner for the manifest, and lists every patient
-//! in the audit log before any file can be downloaded (AUD-1). Progress is stored, and a status
-//! request resumes an export that has no active worker.
+//! Prepares an export. Counts the resources of each owner (a patient or other entity that stores
+//! resources) for the manifest, and lists every patient in the audit log before any file can be
+//! downloaded (AUD-1). Progress is stored, and a status request resumes an export that has no
+//! active worker.
 
 use std::sync::Arc;
 
@@ -101,7 +102,7 @@ async fn count(
     Ok(found.into_iter().flatten().collect())
 }
 
-/// Splits owners into parts that each fit in one row.
+/// Splits the list of owners into chunks ("parts") that each fit in one store row.
 fn parts(owners: Vec<PartOwner>) -> Vec<Vec<PartOwner>> {
     let (mut parts, mut bytes) = (Vec::<Vec<PartOwner>>::new(), 0);
     for owner in owners {

@@ -21,8 +21,8 @@ pub(super) struct PageCursor {
     /// current record is the one after the key `row`.
     record: usize,
     row: Vec<u8>,
-    /// The last resource returned from the current record: whether it is stored in the journal, its
-    /// type and its id.
+    /// The last resource returned from the current record: whether it is an observation stored only
+    /// in the journal, then its type and its id.
     last: Option<(bool, String, String)>,
 }
 

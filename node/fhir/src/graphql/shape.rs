@@ -10,7 +10,7 @@ use super::operation::invalid_query;
 #[derive(Default)]
 pub(super) struct Shape(Vec<Slot>);
 
-/// The values under one name.
+/// A field of a response object, with the values collected for it so far.
 struct Slot {
     name: String,
     values: Vec<Value>,

@@ -33,7 +33,7 @@ impl DeviceRates {
     /// # Errors
     /// Returns the time until the next message is allowed, in microseconds.
     fn count(&self, device: &EntityId, now: i64, a_minute: i64) -> Result<(), i64> {
-        // The map is consistent between statements, so a poisoned lock is safe to use.
+        // A panic cannot leave the map inconsistent, so a poisoned lock is safe to use.
         let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let used_up = held.get(device).copied().unwrap_or(now).max(now);
         let next = used_up + MICROS_PER_MINUTE / a_minute.max(1);

@@ -1,4 +1,5 @@
-//! Looks up the stored patients, directory entries and resource versions that a file refers to.
+//! Looks up the stored patients, directory entries and resource versions that a file refers to. A
+//! directory entry is a resource that belongs to no patient, such as an Organization.
 
 use actors_store::Snapshot;
 use node_gateway::context::Gateway;

@@ -1,7 +1,8 @@
 //! Matches a resource converted from a claim file, document or table (a `Draft`) to a stored
-//! resource, here called an item. The draft's name maps to a sequence of candidate ids. The draft
-//! gets the id of the stored item that it describes, or else the first free id. Another patient's
-//! item never matches, and an item in a merged record stays in that record.
+//! resource, here called an item. A draft's name is the sender's identifier for it, such as a claim
+//! number. Senders reuse these, so each name maps to a sequence of candidate ids. The draft gets
+//! the id of the stored item that it describes, or else the first free id. Another patient's item
+//! never matches, and an item in a merged record stays in that record.
 
 use std::collections::BTreeSet;
 

@@ -299,7 +299,8 @@ async fn store(
 ) -> Result<IngestedFile, ApiError> {
     for _ in 1..CONFLICT_ATTEMPTS_MAX {
         match Box::pin(try_to_store(gateway, caller, file, part, quarantines_rejected)).await {
-            // Retry, because the actor's identity check saw a newer record than the gateway did.
+            // Retry, because the patient's record changed between patient matching and the patient
+            // actor's own identity check.
             Err(error)
                 if matches!(
                     error.code,

@@ -37,16 +37,18 @@ const DIRECTORY_TYPES: [&str; 7] = [
     "PractitionerRole",
 ];
 
-/// Formats in which drafts are named after numbers that senders may reuse for different items.
+/// Formats that identify resources by numbers, such as claim numbers, that a sender may reuse for a
+/// different resource.
 const ITEM_FORMATS: [Format; 3] = [Format::X12, Format::Cda, Format::Table];
 
-/// A part of a file, prepared for storing.
+/// A section of a file (a `Part`), such as one X12 transaction set, prepared for storing.
 pub(super) struct Transaction {
     /// The transaction Bundle, or `None` if everything is already stored.
     pub(super) bundle: Option<Value>,
     /// The resources in bundle order, followed by those that are already stored.
     pub(super) resources: Vec<IngestedResource>,
-    /// The patients as the part describes them, for the identity check in the commit.
+    /// The demographics that this part of the file gives for each patient. The patient actor checks
+    /// them against the record when it commits.
     pub(super) subjects: BTreeMap<EntityId, DemographicsPatch>,
 }
 
@@ -67,7 +69,7 @@ struct NamedDraft<'a> {
     id: String,
     person: Option<DraftPerson>,
     change: Change,
-    /// The record that stores the item, if that record is merged with the patient's.
+    /// The record that stores the resource, if that record is merged with the patient's.
     merged_owner: Option<EntityId>,
 }
 
@@ -80,7 +82,8 @@ fn link_of(draft: &Draft) -> String {
 
 /// The result of patient matching for a Patient draft.
 struct DraftPerson {
-    /// `None` if the draft describes a record that was merged into this one.
+    /// The matched record and the demographics to check against it. `None` if the draft describes
+    /// another record that was merged into the matched one.
     subject: Option<(EntityId, DemographicsPatch)>,
     /// Record numbers that belong to other patients.
     foreign_numbers: Vec<Identifier>,
@@ -182,7 +185,8 @@ async fn name<'a>(
         // Concurrent files about the same new patient derive the same id, so the actor's check
         // detects the conflict.
         let (patient, change) = match found.is_known {
-            // If the merge was a mistake, an unmerge must return the file to this patient.
+            // The demographics contradict the surviving record, so the merge may be a mistake. File
+            // the data under the retired record, where an unmerge leaves it.
             true if found.differs_from_survivor => (found.patient, Change::None),
             true => (found.survivor, Change::None),
             false => {
@@ -205,7 +209,8 @@ async fn name<'a>(
     Ok(NamedDraft { change: Change::Updated, ..there(id) })
 }
 
-/// Assigns ids to the drafts that are items, and resolves their links to other files.
+/// Matches drafts such as claims and document entries to stored resources to assign their ids, and
+/// resolves their links to resources from other files.
 async fn locate(
     gateway: &Gateway,
     snapshot: &dyn Snapshot,
@@ -266,8 +271,8 @@ fn outside_links(resource: &Value, references: &References) -> BTreeSet<String> 
     links
 }
 
-/// Points an item's patient reference to the merged record that stores it, so that an unmerge
-/// separates it again.
+/// Points a resource's patient reference to the merged record that stores the resource, so that the
+/// resource stays with that record after an unmerge.
 fn refer_to_owner(resource: &mut Value, named: &[NamedDraft<'_>], owner: &EntityId) {
     let patients = named.iter().filter(|one| one.draft.resource_type() == "Patient");
     let patients: Vec<&str> = patients.map(|one| one.reference.as_str()).collect();
@@ -279,8 +284,8 @@ fn refer_to_owner(resource: &mut Value, named: &[NamedDraft<'_>], owner: &Entity
     }
 }
 
-/// Derives the resource id from a draft's name. The id is the same whether the resource already
-/// exists or arrives later.
+/// Derives the resource id from a draft's name, which is the sender's identifier for it. The id is
+/// the same whether the resource already exists or arrives later.
 fn id_of(kind: &str, name: &DraftName, source: &SourceId) -> String {
     let scope = match name {
         DraftName::World(_) => "",

@@ -1,6 +1,6 @@
-//! Determines whether a change to a patient is relevant to a watcher, and how urgently. Querying a
-//! patient costs an audit record and waits for a commit, and most changes are vital signs of
-//! patients without alerts.
+//! Determines whether a change to a patient is relevant to a watcher (a subscriber to the alert
+//! feed), and how urgently. Querying a patient costs an audit record and waits for a commit, and
+//! most changes are vital signs of patients without alerts.
 
 use actors_patient::Patient;
 use actors_runtime::{SubmitError, load, query};

@@ -1,5 +1,5 @@
-//! The cursor of a watcher, which records what it has been sent and therefore what it has missed
-//! when it reconnects.
+//! The cursor of a watcher (a subscriber to the alert feed), which records what it has been sent
+//! and therefore what it has missed when it reconnects.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -21,7 +21,8 @@ impl Caller {
 }
 
 impl Gateway {
-    /// Returns whether the policies allow an action that no entity authorises.
+    /// Returns whether the policies allow an action. Use it for actions that do not go through an
+    /// entity's actor, which would check the policies itself.
     #[must_use]
     pub fn is_allowed(
         &self,
@@ -133,8 +134,8 @@ impl Gateway {
         Ok(answer)
     }
 
-    /// Audits an access that no entity authorised, unless it is part of an access that is already
-    /// audited (AUD-1).
+    /// Audits an access that did not go through an entity's actor (AUD-1). A read is skipped if it
+    /// has already been audited for the same console page view.
     ///
     /// # Errors
     /// Returns [`SubmitError`] if the audit record cannot be committed.

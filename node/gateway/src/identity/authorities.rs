@@ -31,12 +31,12 @@ pub(crate) fn normalise_name(name: &str) -> String {
 }
 
 impl Authorities {
-    /// Adds an alias in its stored form.
+    /// Adds an alias as read from the store: the normalised `name` and its canonical name `root`.
     pub fn insert(&mut self, name: String, root: String) {
         self.roots.insert(name, root);
     }
 
-    /// Returns the number of authority names that are mapped to a root.
+    /// Returns the number of aliases that are mapped to a canonical name.
     pub fn name_count(&self) -> usize {
         self.roots.len()
     }

@@ -1,4 +1,5 @@
-//! Loads the candidates for an identity decision. Merged records form a single candidate.
+//! Loads the candidates for patient matching: the patients who share an identifier with an input.
+//! Records that are merged with each other form a single candidate.
 
 use std::sync::Arc;
 
@@ -74,8 +75,8 @@ impl<'a> CandidateRecords<'a> {
             }
             let loaded = runtime.cached_state::<Patient>(snapshot, &id).await?;
             pending.extend(loaded.state.links.keys().cloned());
-            // The survivor's link is authoritative, because the retired record is notified of an
-            // unmerge later.
+            // Follow the merge only if the surviving record still links back. After an unmerge, the
+            // retired record's `merged_into` is cleared only later.
             if let Some((into, _)) = &loaded.state.merged_into
                 && runtime
                     .cached_state::<Patient>(snapshot, into)
@@ -169,9 +170,9 @@ impl<'a> CandidateRecords<'a> {
     }
 }
 
-/// Returns the record that was created under a bare number by a reference, such as a monitor's
-/// `Patient/4711`, provided that no message has yet specified the number's authority or described
-/// the person.
+/// Returns the placeholder record whose key is `number`, as created when a monitor refers to an
+/// unknown `Patient/4711`. Returns `None` once the record has demographics or identifiers, or has
+/// been merged.
 pub(super) async fn nameless_record(
     resolver: &PatientResolver<'_>,
     number: &str,

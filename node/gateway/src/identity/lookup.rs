@@ -1,6 +1,7 @@
-//! Resolves a patient name in a URL, a call or a reference, identically for all reads and writes. A
-//! name is either a record key or any identifier of a record, with or without its assigning
-//! authority. The caller decides how to handle the result.
+//! Resolves the string that identifies a patient in a URL, an RPC call or a reference, identically
+//! for all reads and writes. This "name" is not the person's name: it is a record key or any
+//! identifier of a record, with or without its assigning authority. The caller decides how to
+//! handle the result.
 
 use actors_patient::Patient;
 use actors_runtime::{SubmitError, load, query};
@@ -16,7 +17,7 @@ const AUTHORITY_PARTS_MAX: usize = 16;
 /// The error text for a name that matches several patients (`MED-PAT-002`).
 pub const AMBIGUOUS_IDENTIFIER: &str = "the identifier belongs to more than one patient";
 
-/// The result of resolving a patient name.
+/// The result of resolving a record key or patient identifier.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NameMatch {
     /// Exactly one patient matches.
@@ -27,7 +28,7 @@ pub enum NameMatch {
     Several(EntityId),
 }
 
-/// Resolves a name to a patient.
+/// Resolves a record key or patient identifier to a patient.
 ///
 /// # Errors
 /// Returns [`SubmitError`] if the store cannot be read.

@@ -40,7 +40,7 @@ struct CachedCatalog {
 struct Cache(Mutex<BTreeMap<TenantId, CachedCatalog>>);
 
 fn cache(gateway: &Gateway) -> MutexGuard<'_, BTreeMap<TenantId, CachedCatalog>> {
-    // The map is consistent between statements, so a poisoned lock is safe to use.
+    // A panic cannot leave the map inconsistent, so a poisoned lock is safe to use.
     gateway.shared.get::<Cache>().0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -137,9 +137,9 @@ impl PatientResolver<'_> {
         Ok(Ok(resolved))
     }
 
-    /// Fast path for results: if all record numbers match the same single record, returns it
-    /// without loading it. The actor then makes the identity decision in the commit. If it rejects
-    /// the command, the caller uses [`Self::resolve`], which also considers merged records.
+    /// Fast path for result messages: if all record numbers match the same single record, returns
+    /// it without loading it. The actor then makes the identity decision in the commit. If it
+    /// rejects the command, the caller uses [`Self::resolve`], which also considers merged records.
     ///
     /// # Errors
     /// Returns [`SubmitError`] if the store cannot be read.
@@ -249,7 +249,8 @@ impl PatientResolver<'_> {
                 rows.extend(self.rows(&respelled).await?);
             }
         }
-        // A national register is known by many names, so its identifiers match under any authority.
+        // Senders name the issuer of a national identifier in many ways, so such an identifier
+        // matches under any authority.
         let is_open = identifier.system.is_empty()
             || IdentifierKind::of(identifier) == IdentifierKind::National;
         rows.retain(|row| is_open || row.0.is_empty() || self.is_exact(identifier, row));

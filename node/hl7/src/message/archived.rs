@@ -29,8 +29,8 @@ pub async fn archived_person(
     gateway: &Gateway,
     digest: MessageDigest,
 ) -> Result<Option<ArchivedPerson>, SubmitError> {
-    // Load the registry first, so that a failure to load it is not mistaken for an unreadable
-    // message.
+    // Load the source profiles first, so that a failure to load it is not mistaken for an
+    // unreadable message.
     let knowledge = identity::knowledge(gateway).await?;
     let snapshot = gateway.runtime.snapshot().await?;
     let Some(raw) = blob::read_archive(&*snapshot, digest).await? else { return Ok(None) };

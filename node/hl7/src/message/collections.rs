@@ -1,6 +1,8 @@
 //! Matches received results to specimen collections. One order number can cover several
-//! collections, as with a standing order or a reused filler number. Their results get consecutive
-//! ids, and this module selects the id that a message refers to.
+//! collections, as with a standing order or a reused filler number. A result's "name" is the key
+//! built from its order number, code and sub-id. Results with the same name get ids derived from
+//! the name and a position (0, 1, 2 and so on), and this module selects the id that a message
+//! refers to.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,9 +40,10 @@ struct Candidate {
     position: usize,
     /// The id derived from the result name at this position.
     name: ObservationId,
-    /// The stored id: `name` or its patient-specific variant.
+    /// The stored id: `name`, or an id derived from `name` and the patient if another patient's
+    /// result already had that id.
     id: ObservationId,
-    /// Whether a correction or a FHIR client has removed it.
+    /// Whether the result was removed from the record, as misfiled or by a FHIR client.
     is_removed: bool,
     latest: Observation,
     earlier: Vec<Observation>,
@@ -160,7 +163,7 @@ impl ReceivedResult<'_> {
 }
 
 impl Assignment {
-    /// Assigns ids to results that have the same name, subject and time.
+    /// Assigns ids to results that have the same name, time and `Subject` (test and specimen).
     fn decide(
         &mut self,
         peers: &[ReceivedResult<'_>],
@@ -382,7 +385,8 @@ fn continues(sent: &Observation, collection: &Collection, stored: &Observation) 
 }
 
 impl Lookup<'_> {
-    /// Loads the contexts of stored results. `archived` caches the messages already read.
+    /// Loads the test, parent result and specimen (`Context`) of stored results from their archived
+    /// messages. `archived` caches the messages already read.
     async fn add_contexts(
         &self,
         gateway: &Gateway,
@@ -405,8 +409,8 @@ impl Lookup<'_> {
         Ok(())
     }
 
-    /// Returns the patient's stored results with one of the collection's ids, up to the first
-    /// unused position.
+    /// Returns the patient's stored results that have the same name as a received result. Tries the
+    /// ids of each position in turn, and stops at the first position that is unused.
     async fn candidates(
         &self,
         collection: Option<&Collection>,

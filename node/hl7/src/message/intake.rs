@@ -142,7 +142,8 @@ struct CommandContext {
 struct CommandRows {
     rows: Vec<Mutation>,
     preconditions: Vec<Precondition>,
-    /// Distinguishes the commands that store the remaining resources of a step; otherwise empty.
+    /// The command id suffix of a follow-up commit that stores further FHIR resources. Empty for
+    /// the main command.
     continuation: String,
 }
 
@@ -244,7 +245,7 @@ impl Intake<'_> {
         Ok(plan)
     }
 
-    /// Adds the FHIR resources converted from the message to the same commits.
+    /// Converts the message to FHIR resources and attaches them to the planned commands.
     async fn add_resources(
         &self,
         plan: &mut MessagePlan,

@@ -25,7 +25,7 @@ pub(super) struct StoredResult {
     encounter: Option<EncounterId>,
 }
 
-/// The stored result that each observation of each step refers to, if any.
+/// The matching stored result, if any, indexed by planned command and then by observation.
 pub(super) type StoredResults = Vec<Vec<Option<StoredResult>>>;
 
 /// Returns the id for a result whose filler number was first used for another patient.
@@ -127,8 +127,8 @@ async fn find(
     Ok(Some(StoredResult { record, id, encounter }))
 }
 
-/// Moves results that are stored in another record into steps for that record. These steps come
-/// last, so that the identity check on the addressed record runs first (ID-1).
+/// Moves results that are stored in another record into separate commands for that record. These
+/// commands come last, so that the identity check on the addressed record runs first (ID-1).
 pub(super) fn route(plan: &mut MessagePlan, all: StoredResults) {
     let mut routed: Vec<(EntityId, ObservationReport)> = Vec::new();
     for (step, found) in plan.steps.iter_mut().zip(all).filter(|(_, found)| !found.is_empty()) {

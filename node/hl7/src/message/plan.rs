@@ -38,11 +38,11 @@ pub(super) struct PlannedCommand {
     /// Whether the resources are the main content of the message, so that it cannot be accepted
     /// without them.
     pub(super) is_of_resources: bool,
-    /// The parts of the message that refer to the patient.
+    /// The patient's PID segments and encounter in the message.
     pub(super) named: NamedPerson,
 }
 
-/// The parts of a message that refer to a patient, other than ADT events.
+/// The PID segments and the encounter of one patient in a message that is not an ADT event.
 #[derive(Debug, Default)]
 pub(super) struct NamedPerson {
     /// The 1-based sequence numbers of the PID segments.
@@ -62,7 +62,8 @@ pub(super) struct MessagePlan {
     pub(super) is_by_person: bool,
     /// Pairs of records that the message identifies as the same person, for manual review.
     pub(super) suspects: Vec<(EntityId, EntityId)>,
-    /// The claims that reserve the identifiers of new records.
+    /// The rows and preconditions that reserve the identifiers of new records, so that concurrent
+    /// messages cannot create the same patient twice.
     pub(super) claims: BTreeMap<EntityId, Vec<CreateClaim>>,
     /// Warnings for message content that is not converted to a resource.
     pub(super) left: Vec<Hl7Error>,
@@ -358,7 +359,8 @@ pub(super) fn description(person: &PatientIdentity, intent: Intent) -> Descripti
     Description { identifiers: numbers, patch, intent, stated_at: *stated_at }
 }
 
-/// The confirmed and alternative ids of one patient's results.
+/// The ids of one patient's results that the message confirms without resending them, and the
+/// alternative ids under which earlier messages may have reported each result.
 struct ResultsNames<'a> {
     confirmed: &'a [ObservationId],
     other_names: &'a BTreeMap<ObservationId, Vec<ObservationId>>,

@@ -1,5 +1,5 @@
-//! Skips results that a correction has removed. A sender resends an entire panel to correct one
-//! value. If another value of that panel was removed by a correction, only the removed value is
+//! Skips results that a user has removed from the record as misfiled. A sender resends an entire
+//! panel to amend one value. If another value of that panel was removed, only the removed value is
 //! skipped (PAT-15).
 
 use actors_patient::Patient;

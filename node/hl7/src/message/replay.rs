@@ -85,8 +85,8 @@ pub async fn replay(
     }
     let location = failure.location();
     let MessageFailure { code, reason, .. } = failure;
-    // The stored bytes are unchanged, so an error that does not describe them must not replace the
-    // item's reason.
+    // Keep the item's original reason if the new error may not describe the stored bytes, for
+    // example because a repaired copy was replayed.
     let noted = if repaired.is_some() || is_part || is_incomplete {
         (record.code, record.reason.clone())
     } else {
@@ -154,7 +154,8 @@ async fn ingest_all(
                 let attempt =
                     Box::pin(ingest_message(gateway, caller, raw, "replay", suffix)).await;
                 is_new |= matches!(attempt.result?, IntakeOutcome::Accepted(_));
-                // This item preserves the skipped content, so it must remain open.
+                // The skipped content is stored only in the quarantine item being replayed, so that
+                // item must remain open.
                 let is_kept_here = attempt.kept.is_some_and(|id| id.to_string() == item_id);
                 if let Some(failure) = first_skipped(&attempt.warnings).filter(|_| is_kept_here) {
                     return Err(failure);

@@ -17,7 +17,8 @@ use super::read::ReadableMessage;
 /// The maximum number of SPM segments of one order that are compared.
 const SPECIMENS_MAX: usize = 16;
 
-/// The values of OBR-4, OBR-26, OBR-15.1, OBR-15.4, SPM-2.1, SPM-2.2, SPM-4 and SPM-8.
+/// What a result is about: the ordered test (OBR-4), the parent result (OBR-26) and the specimen
+/// (OBR-15.1, OBR-15.4, SPM-2.1, SPM-2.2, SPM-4 and SPM-8).
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct Subject([Vec<String>; 8]);
 
@@ -62,7 +63,8 @@ impl Subject {
 #[derive(Clone, Default)]
 pub(super) struct Context {
     pub(super) subject: Arc<Subject>,
-    /// Whether it is a line of text (`TX`, `FT`) whose set ID shows no omitted segments.
+    /// Whether the OBX is a line of a text report (`TX`, `FT`). False if its set ID (OBX-1) exceeds
+    /// its position in the message, which means that earlier lines were omitted.
     pub(super) is_line: bool,
     /// Whether its report is final or corrected (OBR-25).
     pub(super) is_report_final: bool,
@@ -113,8 +115,8 @@ impl Contexts {
         snapshot: &dyn Snapshot,
         digest: MessageDigest,
     ) -> Result<Self, SubmitError> {
-        // Load the registry first, so that a failure to load it is not mistaken for an unreadable
-        // message.
+        // Load the source profiles first, so that a failure to load it is not mistaken for an
+        // unreadable message.
         identity::knowledge(gateway).await?;
         let Some(raw) = blob::read_archive(snapshot, digest).await? else {
             return Ok(Self::default());

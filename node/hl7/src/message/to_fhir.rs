@@ -78,7 +78,8 @@ pub(super) use item_lookup::conflict;
 pub(super) use resource_set::SegmentResource;
 pub use restated::stored_items_in_message;
 
-/// The name by which later messages identify a resource, within its type and patient.
+/// A matching key, such as an order number or an allergen, by which later messages identify a
+/// resource within its type and patient.
 type ResourceName = String;
 
 /// The message being processed, with the context needed to interpret it.
@@ -245,7 +246,8 @@ impl<'a> ResourceBuilder<'a> {
 }
 
 impl ResourceBuilder<'_> {
-    /// Previews a report on the patient's current state. Returns `None` if it will be rejected.
+    /// Applies an ADT or result command to a copy of the patient's current state, without storing
+    /// anything. Returns `None` if the command would be rejected.
     async fn preview(
         &self,
         patient: &EntityId,

@@ -1,6 +1,7 @@
-//! Detects segments whose content is not stored at their position in the message. The message is
-//! accepted with a warning and is also quarantined (LOSS-1). Code that stores a segment records it
-//! as read. Every other segment is reported unless this module exempts it.
+//! Detects segments that no conversion has stored, for example because they appear at an unexpected
+//! position. The message is accepted with a warning and is also quarantined (LOSS-1). Code that
+//! stores a segment records it as read. Every other segment is reported unless this module exempts
+//! it.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +27,8 @@ const DETAILS: [&str; 22] = [
 /// Segments by name and sequence number.
 pub(super) type ReadSegments = BTreeSet<(SegmentName, usize)>;
 
-/// Adds a warning for each segment that is neither read nor exempt. `is_mapped` is whether the maps
-/// apply to the message.
+/// Adds a warning for each segment that is neither read nor exempt. `is_mapped` is whether the
+/// `schema-hl7-to-fhir` maps apply to the message.
 pub(super) fn report(
     gateway: &Gateway,
     reading: &ReadableMessage,

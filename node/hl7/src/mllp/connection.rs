@@ -92,8 +92,8 @@ impl MllpConnection {
             while let Some(piece) = self.decoder.next() {
                 let is_last = *self.stop.borrow();
                 if is_last {
-                    // Deliver the response together with the close, so that the client sends its
-                    // remaining messages elsewhere.
+                    // Cork the socket so that the ACK and the end of the stream arrive together.
+                    // The client then sends its remaining messages elsewhere.
                     self.stream.hold_back();
                 }
                 self.handle_frame(piece).await?;

@@ -133,7 +133,8 @@ async fn count(gateway: &Gateway) -> Result<QueueCounts, SubmitError> {
             waiting.patients += 1;
             let row = snapshot.get(&live::row_key(patient)).await?;
             let row = row.as_deref().and_then(LiveRow::open);
-            // A listed patient without a live data row has at least one open alert.
+            // The patient is in the index of open alerts, so count one alert if the live query row
+            // with the exact number is missing.
             let alerts = row.as_ref().and_then(|row| row.count(slot::OPEN_ALERTS)).unwrap_or(1);
             waiting.alerts += u64::from(alerts);
             let raised_at = row.and_then(|row| row.time_seconds(slot::OLDEST_ALERT_AT));

@@ -141,8 +141,9 @@ pub(super) async fn identify(app: &App, request: &mut Request) -> Result<TenantI
     Err(audit_failed_read(&gateway, &caller, entity, desk, error).await)
 }
 
-/// Returns the identity to use for a path. The FHIR interface applies scopes to each resource.
-/// Elsewhere, only scopes that need no such check apply.
+/// Returns the identity to use for a path. On FHIR paths, a token with SMART scopes gets an
+/// adjusted grant, because the FHIR handlers check the scopes for each resource. Elsewhere, only
+/// scopes that need no such check apply.
 async fn for_path(
     site: &Gateway,
     identity: &Arc<Identity>,

@@ -172,8 +172,8 @@ impl Archive {
         if let Some(study) = self.study(&*runtime.snapshot().await?, uid).await? {
             return Ok(study);
         }
-        // Identify the patient before the header is stored, so that a conflict quarantines only the
-        // complete file.
+        // Identify the patient before the header-only file (`header_file`) is ingested. Otherwise
+        // an identity conflict would quarantine that file as well as the complete one.
         self.identify(arriving).await?;
         let series = SeriesContent {
             attributes: arriving.content.of(&[Level::Series]),

@@ -1,5 +1,6 @@
 //! Rejects, deletes and restores instances. No file is removed: a rejected instance is hidden, and
-//! is destroyed only with its patient (KEY-1).
+//! is destroyed only with its patient (KEY-1). A rejection note is the DICOM Key Object Selection
+//! document with which a sender withdraws instances (IHE IOCM).
 
 use actors_patient::Patient;
 use actors_store::{Mutation, Snapshot};
@@ -252,8 +253,8 @@ impl Archive {
             return Err(ApiError::new(code, "no policy allows this"));
         }
         for (uid, instances) in &note.instances {
-            // Rejection notes may fill only part of a study's limit of index rows, because the
-            // remainder is reserved for deletions.
+            // Limit the rejection rows that notes create for a study, so that rows for deletions
+            // still fit within `INDEX_ROWS_MAX`.
             let earlier = index::rejections(&*snapshot, &self.gateway.tenant, uid, None).await?;
             let earlier = earlier.values().flatten();
             let others = earlier.filter(|(_, one)| !one.note.is_empty() && one.note != note_uid);

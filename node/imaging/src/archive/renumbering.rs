@@ -15,7 +15,8 @@ use schema_types::patient::{Identifier, Registration};
 use super::Archive;
 use crate::limits::RENUMBERED_PATIENTS_MAX;
 
-/// The competing record numbers of a patient, as of a journal sequence number.
+/// The current and replaced record numbers of a patient who has several from one assigning
+/// authority, as of a journal sequence number.
 #[derive(Clone, Default)]
 struct History {
     candidates: Vec<Identifier>,
@@ -77,8 +78,8 @@ impl Archive {
     }
 
     /// Applies a journal row to the history. A registration with a new number replaces the numbers
-    /// that it omits. Only a message that declares a change can reinstate a replaced number,
-    /// because other senders may be out of date.
+    /// that it omits. Only a message with an MRG segment can reinstate a replaced number, because
+    /// other senders may be out of date.
     async fn fold_numbers(
         &self,
         history: &mut History,

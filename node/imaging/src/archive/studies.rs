@@ -18,8 +18,8 @@ use crate::limits::{GROWING_MS_MAX, MATCHES_MAX, OUTDATED_SCAN_INTERVAL_MS, QUIE
 
 pub(crate) use resource::{internal_caller, resource_matches_index};
 
-/// Number of locks for creating studies. A lock ensures that only one instance of a new study is
-/// stored first.
+/// Number of locks over which new studies are spread. The lock ensures that only one of several
+/// concurrent instances creates the study.
 const ADMISSIONS: usize = 64;
 
 /// A Study Instance UID within its tenant.

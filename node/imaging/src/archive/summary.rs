@@ -1,5 +1,5 @@
 //! Computes the attributes and counts of a study and its series from the instances that are not
-//! hidden.
+//! hidden by a rejection or deletion.
 
 use std::collections::{BTreeMap, BTreeSet};
 

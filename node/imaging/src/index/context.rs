@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Address, InstanceRow, corrupt_error, decode, instance_keys, set, stored_instances};
 
-/// Study and series attributes, stored after the record in an instance row. Rows written by earlier
-/// releases do not have them.
+/// Study and series attributes, stored after the `InstanceRecord` in an instance row. Rows written
+/// by earlier releases do not have them.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Context {
     /// Whether the instance replaced an earlier version.

@@ -1,6 +1,7 @@
 //! Rejections: rows that hide instances from every query and retrieval. The instance's own row and
-//! file are untouched, so a rejection can precede its instance and is reverted by clearing it.
-//! Each note and each deletion has its own row: an instance is hidden until all are cleared.
+//! file are untouched, so a rejection can precede its instance and is reverted by clearing it. Each
+//! IOCM rejection note and each deletion has its own row: an instance is hidden until all are
+//! cleared.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{BARRED, REJECTION, all_rows, decode, index, of, parse, set};
 
-/// Why an instance is hidden. The order of the variants is stored.
+/// Why an instance is hidden. Variants are stored by position, so they must not be reordered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reason {
     Quality,

@@ -1,4 +1,4 @@
-//! Lists one patient's items so that misfiled ones can be selected.
+//! Lists one patient's resources, so that the user can select those filed under the wrong patient.
 
 use std::collections::BTreeSet;
 

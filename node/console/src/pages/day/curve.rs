@@ -12,7 +12,7 @@ use crate::words::{Now, instant};
 const BOX: (f64, f64) = (1_000.0, 150.0);
 /// The space for a line of text above the highest value.
 const TOP_MARGIN: f64 = 14.0;
-/// The number of past steps drawn per forecast step.
+/// The length of the history that is drawn, as a multiple of the length of the forecast.
 const PAST_PER_STEP: usize = 7;
 /// The minimum number of forecast steps assumed when choosing how much history to draw.
 const STEPS_MIN: usize = 7;

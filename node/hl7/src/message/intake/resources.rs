@@ -1,5 +1,5 @@
-//! Submits one step of a message with its resources. The message is acknowledged only if all of
-//! them are stored (LOSS-1).
+//! Submits one step of a message (a command for one patient) with its FHIR resources. The message
+//! is acknowledged only if all of them are stored (LOSS-1).
 //!
 //! The resources are committed with the step's command. Those that do not fit, and those that
 //! belong to a merged record, follow in further commits. The idempotency record is written with the
@@ -54,8 +54,8 @@ fn continuation_name(writes: &[ResourceWrite]) -> String {
 }
 
 impl Intake<'_> {
-    /// Submits one step. `with` is committed with the step's command, and `mark` with the step's
-    /// last commit.
+    /// Submits one step. The rows in `with` are committed with the step's command. `mark`, the
+    /// message's idempotency record, is written in the step's last commit.
     pub(super) async fn submit_step(
         &self,
         step: PlannedCommand,

@@ -173,8 +173,8 @@ impl QueryResponse {
                 fields.insert(0, (1, number.to_string()));
                 fields.extend(pid(writer, &person.patient));
             }
-            // Names can differ between assigning authorities, so the standard profile omits the
-            // name here.
+            // A patient's name can differ between assigning authorities, so IHE PIX omits it from
+            // PID-5.
             PatientDetail::Numbers => {
                 let none = writer.components(&["", "", "", "", "", "", "S"]);
                 let names = [String::new(), none];

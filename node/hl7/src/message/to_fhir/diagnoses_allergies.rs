@@ -22,11 +22,11 @@ const CONDITION_CATEGORY: &str = "http://terminology.hl7.org/CodeSystem/conditio
 /// is also quarantined.
 const REPETITIONS_MAX: usize = 50;
 
-/// A repetition of field 3 with its index. The segment's own identifier applies only to the first
-/// repetition.
+/// One allergen or diagnosis: a repetition of AL1-3, IAM-3 or DG1-3, with its index. The segment's
+/// own identifier applies only to the first repetition.
 type Repetition<'m> = (usize, FieldPart<'m>);
 
-/// Returns the name of a concept in lower case: its first code, or else its text.
+/// Returns the matching key of a CodeableConcept in lower case: its first code, or else its text.
 pub(super) fn name_of(concept: &Value) -> String {
     let part = |pointer: &str| concept.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
     let code = part("/coding/0/code");

@@ -1,5 +1,6 @@
 //! Converts the practitioners, locations and organisations that a message refers to. Each becomes a
-//! reference, plus a directory resource that is created if it does not exist yet.
+//! reference, plus a directory resource (one that belongs to no patient), which is created if it
+//! does not exist yet.
 
 use std::sync::PoisonError;
 

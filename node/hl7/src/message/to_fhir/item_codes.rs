@@ -1,4 +1,5 @@
-//! Compares the codes of two items, such as the ordered service, the drug or the allergen.
+//! Compares the codes of a received and a stored item (an order, prescription, allergy and so on),
+//! such as the ordered service, the drug or the allergen.
 
 use std::collections::BTreeSet;
 
@@ -98,7 +99,7 @@ fn is_standard(coding: &Value) -> bool {
 }
 
 /// Compares two `CodeableConcept`s. `aliases` are additional codes of the received item, such as
-/// the ordered drug of an encoded prescription.
+/// the ordered drug of a pharmacy-encoded order (RXE).
 pub(super) fn compare(sent: &Value, aliases: &[String], stored: &Value) -> CodeMatch {
     let (ours, theirs) = (codings(sent), codings(stored));
     let (our_words, their_words) = (words(sent), words(stored));

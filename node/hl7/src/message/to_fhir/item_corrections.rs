@@ -1,4 +1,6 @@
-//! Matches a received item against the items that corrections have moved or retracted (PAT-15).
+//! Matches a received item, such as an order or allergy, against those that users have moved or
+//! retracted as misfiled (PAT-15). An item's "names" are its matching keys, such as its order
+//! number or allergen.
 
 use actors_runtime::{SubmitError, query};
 use node_gateway::corrected_items::{CorrectedItems, LatestChange};
@@ -88,8 +90,8 @@ pub(super) async fn is_resend(
     stay: &str,
 ) -> Result<bool, SubmitError> {
     let (snapshot, source) = (writer.snapshot, format!("{SOURCE_URI}{}", writer.sender()));
-    // The identifiers of a coverage or a relative do not identify an individual statement, so
-    // identifiers are compared only for allergies and diagnoses.
+    // The identifier of a coverage or a relative identifies the policy or the person, not an entry
+    // in one patient's record. Identifiers are therefore compared only for allergies and diagnoses.
     let is_numbered = matches!(item.resource_type, "AllergyIntolerance" | "Condition");
     let number = item.body.get("identifier").filter(|_| is_numbered);
     let is_deletion = item.body.contains_key("verificationStatus");

@@ -24,8 +24,8 @@ const STOPPED: [&str; 7] =
 /// An item as described by a message.
 pub(super) struct Item<'a> {
     pub(super) resource_type: &'a str,
-    /// The names that identify the item, most reliable first. Each consists of a kind, a line feed
-    /// and a value.
+    /// The item's matching keys ("names"), most reliable first. Each consists of a kind, such as
+    /// `number` or `substance`, a line feed and a value.
     pub(super) names: Vec<String>,
     pub(super) body: &'a Map<String, Value>,
     /// Additional codes of the item.
@@ -36,7 +36,8 @@ pub(super) struct Item<'a> {
 /// A stored item that shares a name or number with the received one.
 pub(super) struct Candidate<'a> {
     pub(super) body: &'a Map<String, Value>,
-    /// The description with which an earlier segment of this message selected the item.
+    /// The resource converted from an earlier segment of this message, if that segment already
+    /// matched this item.
     pub(super) claimed_by: Option<&'a Map<String, Value>>,
     /// Whether the item is in the record that the message addresses, rather than in a merged one.
     pub(super) is_own: bool,
@@ -54,14 +55,15 @@ pub(super) enum Decision {
     Ambiguous,
 }
 
-/// The elements that distinguish items of one type.
+/// The FHIR elements that distinguish items of one resource type.
 struct Rules {
     /// The element that contains the code, or empty if there is none.
     code: &'static str,
     /// Whether several items may share one number and differ only in their code, like the tests of
     /// an order.
     is_grouped: bool,
-    /// An element that distinguishes new items under a reused number.
+    /// An element, such as `occurrenceDateTime`, that distinguishes a new item from a stored one
+    /// when a number is reused. Empty if there is none.
     detail: &'static str,
     /// Whether `detail` also distinguishes items from the same sender.
     is_detail_fixed: bool,

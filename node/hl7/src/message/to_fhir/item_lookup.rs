@@ -1,5 +1,7 @@
 //! Finds the stored items that a message may refer to, in the patient's record and all records
-//! merged with it, and assigns ids to new items. `item_identity` chooses among the candidates.
+//! merged with it, and assigns ids to new items. `item_identity` chooses among the candidates. An
+//! item is a resource such as an order or allergy. Its "names" are its matching keys, such as the
+//! order number or allergen, and its id is derived from one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +46,8 @@ impl Located {
 /// The result of a lookup.
 pub(super) enum Lookup {
     New,
-    /// The matching item, followed by those that share its status.
+    /// The matching item, followed by the items to which its status change also applies, such as
+    /// the other tests of a cancelled order.
     Found(Vec<Located>),
     Ambiguous,
 }
@@ -203,7 +206,8 @@ impl Items {
         Ok(())
     }
 
-    /// Returns the corrected items of the records. The first call loads the records.
+    /// Returns the items that were moved or retracted as misfiled in the patient's records. The
+    /// first call loads the records.
     pub(super) async fn corrected(
         &mut self,
         writer: &ResourceBuilder<'_>,

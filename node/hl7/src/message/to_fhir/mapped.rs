@@ -66,7 +66,8 @@ impl SiteResolver for Mapping<'_> {
 struct LocatedResource {
     resource: MappedResource,
     located: Located,
-    /// Other items that share its status.
+    /// Other stored resources to which its status change also applies, such as the other tests of a
+    /// cancelled order.
     others: Vec<Located>,
 }
 
@@ -88,7 +89,8 @@ fn item_of(resource: &MappedResource) -> (Item<'_>, LookupScope<'_>) {
     (item, LookupScope { suffix: resource.apart.first().filter(|_| is_grouped), searches: true })
 }
 
-/// Collects the links to drafts in a value, each with the identifier of its Reference.
+/// Collects the `reference` string of every Reference in a JSON value, each with the Reference's
+/// `identifier`.
 fn collect_links<'a>(value: &'a Value, links: &mut BTreeMap<&'a str, Option<&'a Value>>) {
     match value {
         Value::Object(members) => {
@@ -124,8 +126,9 @@ impl ResourceBuilder<'_> {
         std::mem::take(&mut *self.left.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Switches a step to its fallback patient if the identifiers match several records and the
-    /// first one rejects the command, so that the resources go to the same record as the results.
+    /// Switches a planned command to its fallback patient if the identifiers match several records
+    /// and the first one rejects the command, so that the resources go to the same record as the
+    /// results.
     pub(super) async fn resolve_fallback_patient(
         &self,
         step: &mut PlannedCommand,
@@ -199,7 +202,8 @@ impl ResourceBuilder<'_> {
                 self.inherit_labels(&mut drafts, &located.id, &renamed).await?;
             }
         }
-        // Apply shared statuses last, so that an item's own segments take precedence.
+        // Apply status changes that affect several resources last, so that a resource's own
+        // segments take precedence.
         for LocatedResource { resource, others, .. } in &all {
             for other in others {
                 let status = status_of(resource.stated.expose());
@@ -431,7 +435,8 @@ impl ResourceBuilder<'_> {
             fill(self, fields, incoming);
         } else {
             ended.iter().for_each(|name| drop(fields.shift_remove(name)));
-            // A refusal without a status does not supersede other messages.
+            // A message that rejects a request without setting a status does not advance the source
+            // timestamp, so that it does not make other messages look outdated.
             if !resource.is_refusal || incoming.contains_key("status") {
                 source_timestamp::set(fields, at);
             }

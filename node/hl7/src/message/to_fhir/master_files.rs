@@ -1,5 +1,6 @@
 //! Converts messages that have no patient: master files, and periods in which a location or staff
-//! member is unavailable. The resources are stored in the site's directories.
+//! member is unavailable. The resources are stored in the directory entities, which hold resources
+//! that belong to no patient.
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;

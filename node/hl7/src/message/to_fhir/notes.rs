@@ -1,6 +1,7 @@
-//! Converts NTE segments. The decoder stores the notes of a result, and the maps store the notes of
-//! their resources. The notes of a reported order are added to its report and its results. Every
-//! other note becomes a Communication, so that no note about a patient is lost.
+//! Converts NTE segments. The decoder stores the notes of a result, and the `schema-hl7-to-fhir`
+//! maps store those of the resources that they produce. The notes of a reported order are added to
+//! its report and its results. Every other note becomes a Communication, so that no note about a
+//! patient is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 

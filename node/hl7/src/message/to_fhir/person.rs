@@ -21,8 +21,9 @@ enum Change {
     Set,
 }
 
-/// Determines the change to an element. It changes only if the message's value is the record's
-/// current value and differs from the resource.
+/// Determines the change to an element of the Patient resource. It changes only if the patient
+/// record accepted the message's value (`incoming` equals `known`) and the resource (`written`) has
+/// a different one.
 fn change<T: PartialEq>(
     incoming: &FieldUpdate<T>,
     known: Option<&T>,

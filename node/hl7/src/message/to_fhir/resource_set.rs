@@ -61,8 +61,8 @@ pub(crate) struct SegmentResource {
 }
 
 impl SegmentResource {
-    /// Creates a resource that is matched to a stored one by the first of its names that is already
-    /// in use.
+    /// Creates a resource. `names` are its matching keys, such as an order number or an allergen.
+    /// The first one that is already in use selects the stored resource to update.
     pub(super) fn new(resource_type: &'static str, names: &[ResourceName], body: Value) -> Self {
         let body = match compact(body) {
             Some(Value::Object(body)) => body,
@@ -253,8 +253,8 @@ impl Drafts {
         let (resource_type, names, action) =
             (converted.resource_type, converted.names.clone(), converted.action);
         let item = Item { resource_type, names, body: &converted.body, aliases: &[], action };
-        // Check before the lookup, so that a resend cannot overwrite a correct item with the same
-        // name.
+        // Check for a resend of misfiled data before the lookup, so that it cannot overwrite a
+        // correctly filed resource with the same matching key.
         if is_resend(writer, self.items.corrected(writer).await?, &item, stay).await? {
             let reason = "a correction has removed this item from the record as misfiled";
             writer.record_skipped([Hl7Error::data_type(converted.position, reason)]);
@@ -381,8 +381,8 @@ impl Drafts {
     }
 }
 
-/// Returns the status elements of a description, which also apply to the other items of a status
-/// change.
+/// Returns the status elements of a converted resource. A status change also applies them to
+/// related resources, such as the other tests of a cancelled order.
 pub(super) fn status_of(described: &Map<String, Value>) -> Map<String, Value> {
     let status = described.iter().filter(|(name, _)| STATUS.contains(&name.as_str()));
     status.map(|(name, value)| (name.clone(), value.clone())).collect()

@@ -1,6 +1,6 @@
-//! Finds the stored items that an archived message contains. The journal cannot show this: a
-//! message that repeats an allergy writes no new version of it, so nothing links the message to the
-//! allergy.
+//! Finds the stored resources, such as allergies, that an archived message contains. The journal
+//! cannot show this: a message that repeats an allergy writes no new version of it, so nothing
+//! links the message to the allergy.
 
 use actors_runtime::{SubmitError, blob};
 use node_gateway::context::{Caller, Gateway};
@@ -25,8 +25,8 @@ pub async fn stored_items_in_message(
     patient: &EntityId,
     digest: MessageDigest,
 ) -> Result<Vec<ResourceKey>, SubmitError> {
-    // Load the registry first, so that a failure to load it is not mistaken for an unreadable
-    // message.
+    // Load the source profiles first, so that a failure to load it is not mistaken for an
+    // unreadable message.
     identity::knowledge(gateway).await?;
     let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
     let Some(raw) = blob::read_archive(&snapshot, digest).await? else { return Ok(Vec::new()) };

@@ -63,9 +63,9 @@ impl ResourceBuilder<'_> {
         Ok(())
     }
 
-    /// Returns the reports for numbered orders, the Encounter if it does not exist yet, and the
-    /// reference to that Encounter. Messages from patient monitors have neither and cost at most
-    /// one lookup.
+    /// Returns a DiagnosticReport for each order with a placer or filler number, the Encounter if
+    /// it does not exist yet, and the reference to that Encounter. Messages from patient monitors
+    /// usually produce neither resource and cost at most one lookup.
     pub(super) async fn convert_results(
         &self,
         patient: &EntityId,

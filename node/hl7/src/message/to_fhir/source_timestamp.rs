@@ -1,5 +1,5 @@
-//! The source timestamp of a resource, stored as a tag. It prevents a message that arrives late
-//! from overwriting newer data.
+//! The source timestamp of a resource: the time of its content according to the sender, stored as a
+//! tag. It prevents a message that arrives late from overwriting newer data.
 
 use node_files::import::STATED_AT;
 use schema_types::time::Timestamp;

@@ -18,7 +18,7 @@ const OFFLINE_DAYS_MAX: u64 = 365;
 const OFFLINE_IDLE_SECONDS_MAX: u64 = 90 * DAY_SECONDS;
 const ONLINE_IDLE_SECONDS_MAX: u64 = 3_600;
 
-/// An authorization as contained in its code or current refresh token.
+/// A user's authorization of an app, as encrypted in the authorization code or refresh token.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Ticket {
     pub(super) delegation: Delegation,

@@ -16,7 +16,8 @@ use serde_json::{Value, json};
 use super::world::{Node, TREATS};
 
 const SEEDS: u64 = 6;
-/// Each fact is a number that is plausible both as a weight and as a heart rate.
+/// Each input carries one "fact": a number by which the test finds it in a chart. These numbers are
+/// plausible both as a weight and as a heart rate.
 const FACTS: std::ops::Range<u32> = 50..110;
 /// The offset that a duplicate registration adds to a record number.
 const DUPLICATE: u32 = 100;

@@ -1,5 +1,5 @@
-//! A patient name resolves identically for reads and writes: a record number leads to its owner and
-//! never creates a second record.
+//! A patient identifier in a URL or reference resolves identically for reads and writes: a record
+//! number leads to its patient and never creates a second record.
 
 use node_gateway::context::Caller;
 use node_hl7::message;

@@ -1,4 +1,5 @@
-//! Bundle placeholders are not used as ids, and are resolved in conditions and patches.
+//! Bundle placeholders (`urn:uuid:` URLs) are not used as ids, and are resolved in conditional
+//! requests and patches.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

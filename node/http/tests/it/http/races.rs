@@ -1,5 +1,5 @@
-//! Concurrent requests for the same resource: a condition has one result, and no caller is asked to
-//! wait indefinitely.
+//! Concurrent requests for the same resource: conditional writes with the same criteria resolve to
+//! one resource, and no caller is asked to wait indefinitely.
 
 use axum::body::Body;
 use futures::future::join_all;

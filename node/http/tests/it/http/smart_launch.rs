@@ -249,7 +249,8 @@ async fn ending_the_sessions_of_a_user_ends_offline_access_for_good() {
     let (_stop, stopping) = tokio::sync::watch::channel(false);
     let following = node_gateway::account_sync::run(site.node.gateway.clone(), stopping);
     tokio::time::timeout(std::time::Duration::from_secs(3), following).await.unwrap_err();
-    // The peer has no entry for the revocation, which is the case on every node after twelve hours.
+    // The refresh also fails on a node whose in-memory revocation list lacks the entry, as every
+    // node's does after twelve hours.
     assert_error(site.peer().refresh(&tokens, "").await, 400, "invalid_grant");
 }
 

@@ -260,8 +260,8 @@ async fn a_device_that_is_deleted_inactive_or_unassigned_no_longer_blocks_erasur
         };
         assert!(changed.status.is_success(), "{}", changed.text);
         node.until(&chart, |answer| answer.list("/devices").is_empty()).await;
-        // The encryption key is looked up only after all other preconditions of erasure have been
-        // checked.
+        // Erasure fails here only because the test store is not encrypted. That is checked last, so
+        // this error shows that all other preconditions of erasure are met.
         let erased = node.post(&format!("{chart}/erase"), &json!({})).await;
         assert!(erased.text.contains("not encrypted"), "{}", erased.text);
     }

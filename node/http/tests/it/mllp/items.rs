@@ -1,5 +1,5 @@
-//! Item identity: one item never overwrites another, and updates are matched to their item, even
-//! across merges.
+//! Matching of orders, allergies and similar items: one item never overwrites another, and updates
+//! reach the right item, even across patient merges.
 
 use node_hl7::message::{ReplayOutcome, replay};
 use schema_types::measure::Measure;

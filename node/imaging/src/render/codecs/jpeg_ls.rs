@@ -31,8 +31,7 @@ pub(in super::super) fn jpeg_ls(form: &PixelLayout, packed: &[u8]) -> RenderResu
         if mark != 0xFF {
             return Err(DAMAGED);
         }
-        // Skip 0xFF fill bytes, and the second start-of-image marker that ends a header of another
-        // format.
+        // Skip 0xFF fill bytes, and the second start-of-image marker that ends a SPIFF header.
         if kind == 0xFF || kind == 0xD8 {
             rest = if kind == 0xFF { rest.get(1..).ok_or(DAMAGED)? } else { after };
             continue;

@@ -151,8 +151,8 @@ async fn resources_of_earlier_releases_are_filed_with_versions_and_messages_upg_
         let name = (resource["resourceType"].as_str().unwrap(), resource["id"].as_str().unwrap());
         assert_eq!(owner(&node, name).await, node.gateway.patient("p1"));
     }
-    // Only shared data remains outside the patient's key: two versions and messages of three
-    // resources.
+    // Only data shared with p2 remains in rows that p1's key does not encrypt: two versions and
+    // source messages of each of three resources.
     let mut outside = marked_rows(&node).await;
     outside.retain(|key| !key.contains("\u{2}p1\0") && !key.contains("both"));
     assert_eq!(outside.len(), 6, "{outside:?}");
