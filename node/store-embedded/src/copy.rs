@@ -1,10 +1,11 @@
 //! Online backup: copies a store's files while it is in use. The copy is the state after some
 //! commit, including all earlier commits.
 //!
-//! Runs are immutable, and an open file remains readable after it is unlinked. Log segments are
-//! reused once a checkpoint covers them, so they are copied first. The copy is valid only if the
-//! manifest lists the same oldest segment afterwards. The log is append-only and is copied
-//! backwards, so the copy contains everything that precedes any copied record.
+//! Runs (SSTables) are immutable, and an open file remains readable after it is unlinked. Log
+//! segments are reused once a checkpoint covers them, so they are copied first. The copy is valid
+//! only if the manifest lists the same oldest segment afterwards. The log is append-only and is
+//! copied from its end to its start, so the copy has no gaps: by the time a record is copied, all
+//! earlier records have been written.
 
 use std::path::Path;
 use std::sync::Arc;

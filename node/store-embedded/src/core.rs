@@ -1,5 +1,6 @@
-//! The state shared by the stages of the store: the published view, the layers, the sync stage,
-//! checkpoints, and the irreversible stop. Batches are assembled in `writer`.
+//! The state shared by the stages of the commit pipeline: the view that readers see, the overlays
+//! (memtables) and the runs (SSTables). This module also syncs the log, runs checkpoints, and stops
+//! the store permanently after a failure. Batches are assembled in `writer`.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -53,7 +54,7 @@ pub(crate) struct Core {
     index: Index,
     overlay_bytes: usize,
     view: ArcSwap<View>,
-    /// The layers of the latest version. They are only changed under this lock.
+    /// The overlays and runs of the latest version. They are only changed under this lock.
     layers: Mutex<Layers>,
     layers_changed: Condvar,
     checkpoint: Signal,
@@ -131,7 +132,7 @@ impl Core {
         self.durable_sequence.load(Ordering::Acquire)
     }
 
-    /// Records the durable sequence that recovery found on disk.
+    /// Records the sequence number of the last log record that recovery found to be durable.
     pub(crate) fn assume_durable(&self, sequence: u64) {
         self.durable_sequence.store(sequence, Ordering::Release);
     }
@@ -236,14 +237,16 @@ impl Core {
         }
     }
 
-    /// Adds a logged batch, durable or not, as the top layer.
+    /// Adds the sorted rows of a logged batch, durable or not, to the active overlay as its newest
+    /// `Part`.
     pub(crate) fn add_part(&self, part: &Arc<Part>, version: Version, sequence: u64) {
         let mut layers = locked(&self.layers);
         layers.active = Arc::new(layers.active.with(part, version, sequence));
     }
 
-    /// Merges parts of the active overlay while there are enough of similar size. Merges of more
-    /// than `rows_max` rows are left to the upkeep stage, unless there are too many parts.
+    /// Merges parts (sorted sets of rows) of the active overlay while there are enough of similar
+    /// size. Merges of more than `rows_max` rows are left to the upkeep stage, unless the overlay
+    /// has more than `PARTS_MAX` parts.
     pub(crate) fn merge_parts(&self, rows_max: usize) {
         loop {
             let active = Arc::clone(&locked(&self.layers).active);
@@ -294,8 +297,9 @@ impl Core {
         self.wake(Stage::Checkpoint);
     }
 
-    /// Freezes the active overlay when it is large enough or the log is long enough, unless an
-    /// overlay is already frozen. Called by the writer between batches.
+    /// Freezes the active overlay, so that a checkpoint can write it to a run, when it is large
+    /// enough or the log is long enough, unless an overlay is already frozen. Called by the writer
+    /// between batches.
     pub(crate) fn rotate(&self) {
         let mut layers = locked(&self.layers);
         let due = layers.active.bytes >= self.overlay_bytes

@@ -1,6 +1,6 @@
 //! The entries that cursors return, and the direction of a scan.
 
-/// The iteration direction of the sources.
+/// The key order of a scan: ascending or descending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direction {
     Forward,

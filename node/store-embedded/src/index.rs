@@ -1,5 +1,5 @@
-//! The on-disk index: the sorted runs, newest first, that contain the checkpointed data. A
-//! checkpoint writes a new run, and runs of similar size are merged. Both take effect through a
+//! The on-disk index: the sorted runs (SSTables), newest first, that contain the checkpointed data.
+//! A checkpoint writes a new run, and runs of similar size are merged. Both take effect through a
 //! manifest update.
 
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ impl RunSet {
         Ok(None)
     }
 
-    /// Adds one source per run for a range, newest first.
+    /// Adds a cursor over the key range for each run, newest first, as inputs for a k-way merge.
     pub(crate) fn sources<'a>(
         &'a self,
         range: &'a KeyRange,
@@ -96,8 +96,9 @@ impl Index {
         Self { disk, directory: directory.to_path_buf(), catalog }
     }
 
-    /// Writes entries as the newest run and records in the manifest that the runs cover this
-    /// version and log record. Log segments below `lowest_segment` are then no longer needed.
+    /// Writes entries as the newest run and records in the manifest that the runs contain all data
+    /// up to `version` and log record number `sequence`. Log segments below `lowest_segment` are
+    /// then no longer needed.
     pub(crate) fn add(
         &self,
         runs: &RunSet,

@@ -22,8 +22,8 @@ pub struct Inspection {
     pub problems: Vec<Problem>,
     /// The latest readable version.
     pub version: Version,
-    /// A reader over all readable data that skips corrupt parts and never expires. If there are
-    /// problems, acknowledged commits may be missing.
+    /// A reader over all readable data that skips corrupt blocks and log records and never expires.
+    /// If there are problems, acknowledged commits may be missing.
     pub reader: Arc<dyn Snapshot>,
     /// The total size of the log segments and runs, in bytes.
     pub bytes: u64,

@@ -1,7 +1,8 @@
 //! The embedded implementation of the store interface. It consists of a write-ahead log with group
-//! commit, a conflict resolver, an in-memory overlay of recent versions, and an index of sorted
-//! runs that is written at checkpoints. All file access goes through `schema_env::Disk`, and
-//! threads are created through `Spawner`. Without threads, a `Driver` steps the stages.
+//! commit, a conflict resolver, an in-memory overlay (memtable) of recent versions, and an index of
+//! sorted runs (SSTables) that is written at checkpoints. All file access goes through
+//! `schema_env::Disk`, and threads are created through `Spawner`. Without threads, a `Driver` steps
+//! the stages.
 
 mod batch;
 mod codec;

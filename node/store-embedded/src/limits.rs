@@ -1,6 +1,9 @@
 //! Limits and sizes of the embedded store, and the relations between them (LIM-1). The limits of
 //! the store interface (keys, values, transactions, the version window) are in
 //! `actors_store::limits`.
+//!
+//! The overlay is the store's memtable and consists of parts, which are sorted, immutable sets of
+//! rows. A checkpoint writes the overlay to a run (SSTable).
 
 /// The maximum number of commits queued for the log. Beyond it, callers get `Overloaded`.
 pub const QUEUE_COMMITS_MAX: usize = 8_192;
@@ -54,10 +57,10 @@ pub const RECOVERED_ROWS_MAX: usize = 1 << 17;
 pub const RECOVERED_SHARE_DIVISOR: usize = 8;
 /// The maximum number of bytes of small records that recovery collects before creating a part.
 pub const RECOVERED_EXTRA_BYTES_MAX: usize = 16 << 20;
-/// The minimum size in bytes of an overlay chunk that is kept unchanged when parts are merged. Rows
-/// of smaller chunks are packed into a new chunk.
+/// The minimum size in bytes of a chunk (a buffer of keys and values in the overlay) that is kept
+/// unchanged when parts are merged. Rows of smaller chunks are packed into a new chunk.
 pub const CHUNK_KEPT_BYTES: usize = 32 << 10;
-/// The size of the buffers into which the items of a page are copied, in bytes.
+/// The size of the buffers into which a range read copies its keys and values, in bytes.
 pub const PAGE_CHUNK_BYTES: usize = 16 << 10;
 /// The number of preallocated log segments kept ready for the writer.
 pub const READY_SEGMENTS: usize = 1;

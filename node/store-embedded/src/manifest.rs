@@ -1,6 +1,6 @@
-//! The manifest: a small file that lists the runs and log segments of the store. It is replaced
-//! atomically (write, sync, rename, sync the directory). This module does not interpret the listed
-//! files.
+//! The manifest: a small file that lists the runs (SSTables) and log segments of the store. It is
+//! replaced atomically (write, sync, rename, sync the directory). This module does not interpret
+//! the listed files.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ pub(crate) const MANIFEST: &str = "MANIFEST";
 const MANIFEST_NEW: &str = "MANIFEST.new";
 const MAGIC: u64 = 0x3146_494E_414D_4445;
 /// The format version written for all files of a data directory. Since version 2, new runs use
-/// blocked filters; each run records which kind of filter it has.
+/// blocked Bloom filters; each run records which kind of filter it has.
 pub(crate) const FORMAT: u32 = 2;
 /// The oldest supported format version.
 const FORMAT_OLDEST: u32 = 1;
@@ -32,7 +32,7 @@ pub(crate) struct Manifest {
     pub(crate) epoch: u64,
     /// Newest version in the runs.
     pub(crate) base_version: u64,
-    /// Number of the newest log record in the runs.
+    /// The sequence number of the latest log record whose changes are contained in the runs.
     pub(crate) base_sequence: u64,
     /// Oldest log segment that is still needed.
     pub(crate) lowest_segment: u64,

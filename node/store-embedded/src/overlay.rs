@@ -1,7 +1,7 @@
-//! The overlay (memtable): recent versions in memory, layered above the runs as a list of sorted
-//! parts. A list is immutable: the writer creates a new one for each batch, and readers keep
-//! theirs. It includes batches that are not yet durable, but their versions are newer than any
-//! reader can see.
+//! The overlay (memtable): recent versions in memory, which take precedence over the runs
+//! (SSTables). It is an immutable list of parts, each a sorted set of rows. The writer creates a
+//! new list for each batch, and readers keep the list they started with. The overlay includes
+//! batches that are not yet durable, but their versions are newer than any reader can see.
 
 use std::sync::Arc;
 
@@ -68,9 +68,9 @@ impl Overlay {
     }
 }
 
-/// Finds at least `count` consecutive sources of similar size, and returns the positions of the
-/// `count` oldest. A group ends before the first source in a higher size tier, where tiers are
-/// powers of `count`. `sizes` are ordered newest first.
+/// Size-tiered compaction: finds at least `count` consecutive parts or runs of similar size, and
+/// returns the positions of the `count` oldest. A group ends before the first entry in a higher
+/// size tier, where tiers are powers of `count`. `sizes` are ordered newest first.
 pub(crate) fn find_merge_group(sizes: &[u64], count: usize) -> Option<std::ops::Range<usize>> {
     let factor = u64::try_from(count).unwrap_or(u64::MAX).max(2);
     let tier = |size: &u64| (*size).max(1).ilog(factor);

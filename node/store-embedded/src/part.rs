@@ -1,5 +1,5 @@
-//! Parts: sorted, immutable pieces of the overlay. Each committed batch becomes a part, and small
-//! parts are merged into larger ones. The overlay manages the list of parts.
+//! Parts: sorted, immutable pieces of the overlay (memtable). Each committed batch becomes a part,
+//! and small parts are merged into larger ones. The overlay manages the list of parts.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use crate::limits::CHUNK_KEPT_BYTES;
 use crate::row::{Prefix, Row, SearchKey, chunk_of, same_key};
 use crate::sort::{prefetch_row, sort};
 
-/// The number of rows per fence pointer.
+/// The number of rows per entry of the sparse index `fences`.
 const FENCE_ROWS: usize = 64;
 /// The maximum number of rows for which searching a part is as cheap as checking a filter.
 const UNFILTERED_ROWS_MAX: usize = 16;
 /// The number of rows prefetched together, and the number of bytes prefetched from each.
 const PREFETCH_ROWS: usize = 8;
 const PREFETCH_BYTES: usize = 320;
-/// Bits of the filter for each row.
+/// The number of Bloom filter bits per row.
 const FILTER_BITS: usize = 16;
 
 /// A sorted, immutable set of rows.
@@ -29,8 +29,8 @@ pub(crate) struct Part {
     rows: Box<[Row]>,
     chunks: Vec<Bytes>,
     filter: Box<[u64]>,
-    /// The prefix of every `FENCE_ROWS`-th row, starting with the first. These are small enough to
-    /// stay in the CPU cache.
+    /// A sparse index: the key prefix of every `FENCE_ROWS`-th row, starting with the first. These
+    /// are small enough to stay in the CPU cache.
     fences: Box<[Prefix]>,
     /// The memory usage, in bytes.
     pub(crate) bytes: usize,
@@ -149,8 +149,8 @@ impl Part {
     }
 }
 
-/// Retains a large chunk and returns its new index. Returns `None` for a small chunk, whose rows
-/// should be copied instead.
+/// Retains a large chunk (a buffer of keys and values) and returns its new index. Returns `None`
+/// for a small chunk, whose rows should be copied instead.
 fn keep(chunk: &Bytes, chunks: &mut Vec<Bytes>) -> Option<u32> {
     if chunk.len() < CHUNK_KEPT_BYTES {
         return None;
@@ -175,8 +175,8 @@ fn drop_obsolete_versions(rows: &mut Vec<Row>, chunks: &[Bytes], published: Vers
     });
 }
 
-/// Builds a Bloom filter with one word per probe, so looking up an absent key costs one memory
-/// access.
+/// Builds a Bloom filter that keeps all bits of a key in one 64-bit word, so looking up an absent
+/// key costs one memory access.
 fn filter_of(rows: &[Row]) -> Box<[u64]> {
     if rows.len() <= UNFILTERED_ROWS_MAX {
         return Box::default();

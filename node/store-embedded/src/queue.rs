@@ -39,7 +39,8 @@ pub(crate) struct CommitReply {
 struct QueueState {
     waiting: VecDeque<PendingCommit>,
     bytes: usize,
-    /// Lanes in which a commit was rejected here, before reaching the writer.
+    /// Tracks the lanes (ordered commit sequences, see `CommitLane`) in which this queue rejected a
+    /// commit, so that their later commits are rejected too.
     lanes: Lanes,
     closed: bool,
 }

@@ -58,7 +58,8 @@ pub(crate) fn start(buffer: &mut Vec<u8>) {
     buffer.resize(HEADER_BYTES, 0);
 }
 
-/// Appends one mutation, placeholders filled in with the versionstamp.
+/// Appends one mutation to the record, replacing any versionstamp placeholder with the commit's
+/// versionstamp.
 pub(crate) fn push(buffer: &mut Vec<u8>, mutation: &Mutation, stamp: &Versionstamp) {
     match mutation {
         Mutation::Set { key, value } => push_two_operands(buffer, TAG_SET, key, value),
@@ -243,7 +244,8 @@ mod tests {
 
     const STAMP: Versionstamp = *b"0123456789";
 
-    /// Returns each change as a tag, two strings and a number.
+    /// Returns each change in readable form, such as `("set", key, value, 0)`. The number is the
+    /// delta of an addition.
     fn found(record: &Record) -> Option<Vec<(&'static str, String, String, i64)>> {
         let text = |range: &Range<usize>| {
             String::from_utf8(record.payload[range.clone()].to_vec()).unwrap()

@@ -1,6 +1,7 @@
 //! Crash recovery: reads the log segments listed in the manifest and follows the chain of records
-//! to its end. A break is a torn tail only if no later record shows that the missing records were
-//! durable. Otherwise acknowledged data is corrupt and the store fails to open (ACK-1).
+//! to its end. Each record contains its predecessor's checksum. A break in this chain is a harmless
+//! interrupted write only if no later record shows that the missing records were durable. Otherwise
+//! acknowledged data is corrupt and the store fails to open (ACK-1).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -48,14 +49,15 @@ pub(crate) struct Scanned {
     durable_sequence: u64,
     pub(crate) records: u64,
     pub(crate) sealed: Vec<Sealed>,
-    /// Newest segments, without any record.
+    /// The preallocated segments at the end of the log that contain no record.
     pub(crate) unused: Vec<Sealed>,
     pub(crate) problems: Vec<Problem>,
     /// The runs, with the newer log contents layered above them.
     pub(crate) layers: Layers,
 }
 
-/// Reads the log and layers the changes that the runs do not yet contain above them.
+/// Reads the log and rebuilds the overlay (memtable) from the changes that the runs (SSTables) do
+/// not yet contain.
 pub(crate) fn scan(
     disk: &dyn Disk,
     directory: &Path,
@@ -155,7 +157,7 @@ fn load(
 struct RecordChain<'a> {
     manifest: &'a Manifest,
     layers: Layers,
-    /// Rows that are not in the layers yet.
+    /// Replayed rows that have not been added to the overlay yet.
     batch: Batch,
     mode: Mode,
     end: LogEnd,
@@ -263,8 +265,8 @@ impl RecordChain<'_> {
         Ok(())
     }
 
-    /// Turns the rows collected so far into a part. Overwritten versions are dropped because no
-    /// reader can see them.
+    /// Sorts the rows collected so far into a new `Part` of the overlay. Overwritten versions are
+    /// dropped because no reader can see them.
     fn seal(&mut self) {
         let (part, _) = std::mem::take(&mut self.batch).finish(0);
         let (version, sequence) = (self.end.version, self.end.sequence);

@@ -23,7 +23,8 @@ struct BatchWrites {
     marked: MarkedWrites,
 }
 
-/// Keys and ranges that count as written in addition to the keys of the rows.
+/// Cleared ranges and explicit write-conflict keys and ranges. They cause conflicts like written
+/// rows.
 #[derive(Default)]
 struct MarkedWrites {
     /// Sorted when the batch is finished.
@@ -60,8 +61,8 @@ impl Resolver {
             bytes_remembered: 0,
             ranges_remembered: 0,
             oldest_version: version,
-            // Reads older than `version` are rejected anyway. Zeroed pages use no memory until they
-            // are written.
+            // Zero is a safe initial value, because reads older than `version` are rejected anyway.
+            // Zeroed pages also use no memory until they are written.
             filter: vec![0; RESOLVER_FILTER_SLOTS],
             marked: MarkedWrites::default(),
         }

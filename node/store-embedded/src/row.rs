@@ -39,13 +39,13 @@ impl<'a> SearchKey<'a> {
         Self { key, prefix: Prefix::of(key), hash: hash64(key) }
     }
 
-    /// Returns the part of the hash that rows store.
+    /// Returns the upper 32 bits of the key's hash, as stored in a `Row`.
     pub(crate) fn short_hash(&self) -> u32 {
         short(self.hash)
     }
 }
 
-/// Returns the part of a hash that rows store.
+/// Returns the upper 32 bits of a hash, as stored in a `Row`.
 fn short(hash: u64) -> u32 {
     u32::try_from(hash >> 32).unwrap_or(0)
 }
@@ -59,7 +59,7 @@ pub(crate) struct Row {
     /// precedes the key and the value follows it.
     pub(crate) chunk: u32,
     pub(crate) at: u32,
-    /// Part of the hash of the key.
+    /// The upper 32 bits of the key's hash.
     pub(crate) hash: u32,
     pub(crate) key_bytes: u16,
     pub(crate) cleared: bool,

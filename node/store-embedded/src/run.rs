@@ -22,7 +22,7 @@ pub(crate) fn is_run(name: &str) -> bool {
     name.starts_with("run-")
 }
 
-/// First bytes of the trailer.
+/// The magic number at the start of the file's trailer.
 const MAGIC: u64 = 0x324E_5552_4C55_4445;
 /// The magic number of format version 1, which differs only in its filter.
 const MAGIC_FIRST: u64 = 0x314E_5552_4C55_4445;
@@ -114,7 +114,7 @@ mod tests {
         }
     }
 
-    /// Builds a run in format version 1, with one block and an unblocked filter.
+    /// Builds a run in format version 1, with one block and a classic (not blocked) Bloom filter.
     fn of_first_format(disk: &FakeDisk) -> Run {
         let directory = Path::new("/data");
         disk.create_dir(directory).unwrap();

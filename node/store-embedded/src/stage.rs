@@ -7,9 +7,9 @@ pub enum Stage {
     Write,
     /// Syncs the written batches, then publishes them and replies to their commits (ACK-1).
     Sync,
-    /// Writes a full overlay to the index, and merges runs of the index.
+    /// Writes a full overlay (memtable) to a new run (SSTable), and merges runs.
     Checkpoint,
-    /// Preallocates log segments and merges parts of the overlay.
+    /// Preallocates log segments and merges the overlay's small sorted row sets into larger ones.
     Upkeep,
 }
 

@@ -116,7 +116,8 @@ impl Stages {
         }
     }
 
-    /// Runs all pending work for the last time, and marks the end of the log.
+    /// Runs all pending work for the last time, and appends the log record that marks a clean
+    /// shutdown.
     pub(crate) fn finish(&self) {
         self.drain();
         let mut state = self.state();

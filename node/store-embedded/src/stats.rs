@@ -19,7 +19,7 @@ pub struct Stats {
     pub recovered_records: u64,
     /// Checkpoints finished.
     pub checkpoints: u64,
-    /// Merges of runs finished.
+    /// Completed merges of runs (SSTables).
     pub compactions: u64,
     /// Checkpoints and merges postponed because the disk was full.
     pub checkpoints_without_space: u64,
@@ -27,7 +27,7 @@ pub struct Stats {
     pub runs: u64,
     /// Bytes of the runs in the index now.
     pub run_bytes: u64,
-    /// Estimated bytes of the overlays in memory now.
+    /// The estimated current memory usage of the overlays (memtables), in bytes.
     pub overlay_bytes: u64,
 }
 

@@ -75,7 +75,7 @@ pub struct Options {
     pub directory: PathBuf,
     /// Length of a log segment, in bytes.
     pub segment_bytes: u64,
-    /// The overlay size that triggers a checkpoint, in bytes.
+    /// The overlay (memtable) size that triggers a checkpoint, in bytes.
     pub overlay_bytes: usize,
     /// The maximum size of commits queued for the log, in bytes. Beyond it, callers get
     /// `Overloaded` (LIM-1).

@@ -20,7 +20,8 @@ use crate::overlay::Overlay;
 use crate::row::SearchKey;
 use crate::run::merge::{Merge, MergeSource};
 
-/// The data layers: overlays on top of runs.
+/// The store's data: in-memory overlays (memtables), which take precedence over the on-disk runs
+/// (SSTables).
 #[derive(Clone, Default)]
 pub(crate) struct Layers {
     pub(crate) active: Arc<Overlay>,
@@ -98,7 +99,7 @@ impl Layers {
 struct PageBuilder {
     items: Vec<KeyValue>,
     chunk: Vec<u8>,
-    /// Ends of keys and values in the chunk.
+    /// The end offsets of each item's key and value in the current chunk.
     ends: Vec<(usize, usize)>,
     count: usize,
 }

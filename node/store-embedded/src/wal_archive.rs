@@ -43,7 +43,7 @@ struct Link {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct ArchiveProgress {
     store_id: u64,
-    /// The latest part and its valid length.
+    /// The number of the latest archive file, and that file's valid length.
     part: u64,
     length: u64,
     /// The last archived record; its sequence is 0 if there is none yet.
@@ -84,7 +84,7 @@ fn corrupt_archive(file: String, offset: u64) -> Problem {
     Problem { file, offset, version: 0, what: "the WAL archive is corrupt" }
 }
 
-/// One record in a part.
+/// One log record as stored in an archive file.
 struct Frame {
     link: Link,
     previous_crc: u32,
@@ -108,8 +108,8 @@ impl Frame {
         buffer.extend_from_slice(&self.payload);
     }
 
-    /// Reads the frame at an offset of a part that is valid up to `end`. Returns `None` if the
-    /// frame is corrupt.
+    /// Reads the frame at an offset of an archive file that is valid up to `end`. Returns `None` if
+    /// the frame is corrupt.
     fn read(part: &dyn DiskFile, offset: u64, end: u64) -> Result<Option<Self>, DiskError> {
         let header = read_at(part, offset, FRAME_HEADER_BYTES)?;
         let mut reader = Reader::new(header.clone());

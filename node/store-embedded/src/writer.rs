@@ -1,6 +1,6 @@
 //! The write stage. It takes the queued commits, checks them for conflicts in order, assigns them
-//! one version, writes one log record, and inserts it into the overlay, where it is not yet
-//! visible. The sync stage (`core`) syncs and replies.
+//! one version, writes one log record, and inserts their rows into the overlay (memtable), where
+//! they are not yet visible. The sync stage (`core`) syncs and replies.
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ use crate::view::Layers;
 pub(crate) struct Writer {
     log: Log,
     resolver: Resolver,
-    /// Lanes in which a commit failed in this stage.
+    /// Tracks the lanes (ordered commit sequences, see `CommitLane`) in which a commit failed in
+    /// this stage, so that their later commits are rejected too.
     lanes: Lanes,
     /// The latest version assigned.
     version: Version,
@@ -207,8 +208,8 @@ impl Writer {
     }
 
     /// Replaces the successful replies of a batch with an error; conflicts are kept. If the record
-    /// may have been written, no commit is reported as abandoned, even if a later commit in its
-    /// lane failed.
+    /// may have been written, every accepted commit gets `UnknownResult`, even if a later commit in
+    /// its lane failed. `Abandoned` would wrongly promise that it had no effect.
     fn fail_batch(&mut self, batch: ResolvedBatch, error: &CommitError) -> WrittenBatch {
         let may_be_written = matches!(error, CommitError::UnknownResult { .. });
         let answers = batch.answers.into_iter().map(|CommitReply { reply, lane, result }| {

@@ -1,7 +1,7 @@
 //! Benchmarks commits through the adapter: `fdb_rate CLUSTER_FILE [SECONDS]`. It runs with one
 //! client and then with 1,024, each a closed loop in its own lane. The workloads are a blind set; a
-//! begin, get and dependent set, which is the shape of a fenced commit; and batches of 256 rows,
-//! like those of the node's committer. The test store is removed afterwards.
+//! begin, get and dependent set, as in a commit that first checks shard ownership; and batches of
+//! 256 rows, like those of the node's committer. The test store is removed afterwards.
 
 #![expect(clippy::print_stdout, reason = "this example prints its results")]
 

@@ -42,8 +42,8 @@ impl Ticket {
         }
     }
 
-    /// Returns the value written to the marker: the number, a versionstamp placeholder, and the
-    /// placeholder's offset.
+    /// Returns the value written to the marker key: the ticket number, a versionstamp placeholder,
+    /// and the placeholder's offset.
     fn operand(&self) -> Vec<u8> {
         let mut operand = self.number.to_be_bytes().to_vec();
         operand.extend_from_slice(&[0; VERSIONSTAMP_BYTES]);

@@ -41,7 +41,7 @@ pub enum ConflictSide {
     Write,
 }
 
-/// A read of part of a range.
+/// A request for one page of a key range.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RangeRead {
     /// First key, included.

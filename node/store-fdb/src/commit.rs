@@ -20,7 +20,8 @@ pub(crate) type CommitResult = Result<Committed, CommitError>;
 pub(crate) enum CommitEnd {
     /// The outcome is known.
     Known(CommitResult),
-    /// The outcome was not resolved in time. The ticket allows resolving it later.
+    /// The outcome was not resolved in time. The ticket identifies the attempt and allows resolving
+    /// it later.
     InDoubt(Ticket, CommitError),
 }
 
@@ -30,7 +31,8 @@ enum NextStep {
     End(CommitEnd),
 }
 
-/// Runs one commit. The caller must have exclusive use of `slot`.
+/// Runs one commit. The caller must have exclusive use of `slot`, which selects the marker key in
+/// which the commit records that it took effect (see `attempt`).
 pub(crate) async fn run(core: &Core, request: &CommitRequest, slot: u32) -> CommitEnd {
     let mut tries = RetryTimer::within_ms(core.config.commit_ms_max);
     let mut is_recent_usable = true;
@@ -78,8 +80,8 @@ enum MissingVersion {
 }
 
 /// Returns the read version for the request. A request without reads may use a recently seen
-/// version. Its only read conflict range is its own ticket's key, which cannot have been written
-/// before this attempt.
+/// version. Its only read conflict range is a key unique to this attempt (see `Ticket`), which
+/// cannot have been written before this attempt.
 async fn read_version(
     core: &Core,
     request: &CommitRequest,

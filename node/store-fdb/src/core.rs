@@ -119,7 +119,7 @@ impl Core {
         (newest.version > 0 && age <= RECENT_VERSION_MICROS_MAX).then_some(newest.version)
     }
 
-    /// Counts a commit as in doubt until the guard is dropped.
+    /// Counts a commit as in doubt (its outcome is unknown) until the guard is dropped.
     pub(crate) fn track_in_doubt(self: &Arc<Self>) -> DoubtGuard {
         self.in_doubt.send_modify(|count| *count += 1);
         DoubtGuard(Arc::clone(self))

@@ -7,6 +7,9 @@
 //! | prefix `00` `m` instance slot | number, versionstamp | marker: the last commit of a slot |
 //! | prefix `00` `t` instance number | never stored | a conflict range for one commit alone |
 //! | prefix `01` key | value | application data |
+//!
+//! Each commit in flight holds a numbered slot and writes its single-use ticket number to that
+//! slot's marker, so that an unknown outcome can be resolved later (see `attempt`).
 
 use actors_store::KeyRange;
 use bytes::Bytes;
@@ -18,7 +21,7 @@ const DATA: u8 = 1;
 const BEYOND: u8 = 2;
 const NAME_BYTES: usize = PREFIX_BYTES - 1;
 /// The first byte of every store's prefix. It is not a type code of the tuple encoding that other
-/// layers use.
+/// FoundationDB applications use.
 const FIRST: u8 = b'M';
 /// The format version of the adapter's internal keys.
 const FORMAT: &str = "medulla store 1";

@@ -47,7 +47,8 @@ pub const CLIENT_GRACE_MS: u64 = 1_000;
 /// The retry delay suggested to callers during overload, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 20;
 
-/// The maximum number of marker keys that one sweep examines.
+/// The maximum number of marker keys that one cleanup pass examines. A marker key records that a
+/// commit took effect (see `attempt`).
 pub const SWEEP_KEYS_MAX: usize = 10_000;
 /// The age in versions at which a process's marker counts as abandoned. At about a million versions
 /// per second, this is one week.

@@ -43,7 +43,8 @@ pub struct Faults {
     pub unknown: u64,
     /// Commits that report a spurious conflict, which FoundationDB is allowed to do.
     pub false_conflict: u64,
-    /// Commits during which the cluster recovers: versions jump, older commits cannot be checked.
+    /// Commits that trigger a simulated cluster recovery: the version jumps ahead, and transactions
+    /// with earlier read versions can no longer be checked for conflicts.
     pub recovery: u64,
 }
 
@@ -197,7 +198,7 @@ impl Cluster {
         rows.into_iter().for_each(|(key, value)| state.write_now(&Mutation::Set { key, value }));
     }
 
-    /// Writes as another program would.
+    /// Writes a key directly, bypassing the adapter, as another application on the cluster would.
     pub fn write_foreign(&self, key: &[u8]) {
         let mutation = Mutation::set(key.to_vec(), b"foreign".to_vec());
         self.shared.state().write_now(&mutation);

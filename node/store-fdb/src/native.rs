@@ -153,8 +153,8 @@ impl ClientTransaction for NativeTransaction {
         let committing = self.transaction.commit();
         let landed = async move {
             let committed = committing.await.map_err(|error| Code(error.code()))?;
-            // The commit took effect. Later errors are reported as an unknown outcome, which the
-            // marker resolves.
+            // The commit took effect. Later errors are reported as an unknown outcome, which is
+            // then resolved by reading the commit's marker key (see `resolution`).
             let version = committed.committed_version().map_err(|_| NO_STAMP)?;
             let stamp = stamp.await.map_err(|_| NO_STAMP)?;
             let versionstamp: [u8; VERSIONSTAMP_BYTES] =

@@ -1,7 +1,8 @@
 //! Ordered commit queues. A cluster may resolve commits in any order, so the ordering that the
 //! store interface guarantees is enforced here: each queue sends one commit at a time, and the next
-//! only once the previous outcome is known. There is one queue per lane; commits without a lane are
-//! queued per calling task or thread. Queues do not block each other.
+//! only once the previous outcome is known. There is one queue per lane (a caller-defined commit
+//! sequence, see `CommitLane`); commits without a lane are queued per calling task or thread.
+//! Queues do not block each other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -42,8 +43,8 @@ struct QueuesState {
     decided: Lanes,
     commits: usize,
     bytes: usize,
-    /// The slots in use. The lowest free slot is allocated first, to keep the number of marker keys
-    /// small.
+    /// The slot numbers held by commits in flight. Each slot has a marker key (see `attempt`). The
+    /// lowest free slot is allocated first, to keep the number of marker keys small.
     slots: BTreeSet<u32>,
     is_closed: bool,
 }
@@ -203,8 +204,8 @@ impl Queues {
     }
 }
 
-/// Returns the caller's queue: that of its task, or that of its thread if all tasks share one, as
-/// in a current-thread runtime.
+/// Returns the queue for a commit without a lane: one per Tokio task, or one per thread in a
+/// current-thread runtime and outside any task.
 fn caller() -> QueueKey {
     let is_shared = Handle::try_current()
         .is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread);

@@ -1,9 +1,10 @@
-//! Resolves a commit with an unknown outcome by reading the marker of its slot. If the marker
-//! contains the ticket, the commit took effect. Otherwise, a fencing transaction ensures that the
-//! commit never will: it reads the marker and writes the ticket's conflict range. If the fencing
-//! transaction commits, the original commit cannot have taken effect earlier, because the changed
-//! marker would have caused a conflict. Nor can it take effect later, because its conflict range
-//! has been written since its read version.
+//! Resolves a commit with an unknown outcome by reading the marker key to which the commit writes
+//! its ticket, a single-use number (see `attempt`). If the marker contains the ticket, the commit
+//! took effect. Otherwise, a fencing transaction ensures that the commit never will: it reads the
+//! marker and writes the ticket's conflict range. If the fencing transaction commits, the original
+//! commit cannot have taken effect earlier, because the changed marker would have caused a
+//! conflict. Nor can it take effect later, because its conflict range has been written since its
+//! read version.
 
 use actors_store::{KeyRange, Versionstamp};
 
@@ -60,7 +61,8 @@ async fn try_resolve_outcome(core: &Core, ticket: &Ticket) -> Result<ResolvedOut
         return Ok(ResolvedOutcome::Landed(stamp));
     }
     if version.saturating_sub(ticket.read_version) > PROOF_VERSIONS_MAX {
-        // The marker may have been swept away.
+        // The commit is so old that cleanup may have removed its marker, so a missing marker proves
+        // nothing.
         return Ok(ResolvedOutcome::Lost);
     }
     let marker = KeyRange::single(&ticket.marker);

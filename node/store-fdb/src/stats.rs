@@ -10,7 +10,7 @@ pub struct FdbStats {
     pub begins: u64,
     /// Read versions requested; fewer than snapshots if they were shared.
     pub read_versions: u64,
-    /// Reads of a key or of a part of a range sent to the cluster.
+    /// Requests for a key or for one page of a range that were sent to the cluster.
     pub reads: u64,
     /// Commits that took effect.
     pub commits: u64,
@@ -22,7 +22,7 @@ pub struct FdbStats {
     pub unknown: u64,
     /// Unknown outcomes resolved as committed.
     pub found_done: u64,
-    /// Unknown outcomes resolved as not committed, and fenced off.
+    /// Unknown outcomes resolved as not committed, and prevented from committing later.
     pub found_void: u64,
     /// Commits that returned `UnknownResult`.
     pub unknown_answered: u64,

@@ -1,5 +1,5 @@
 //! The FoundationDB store: opening it with a client, verifying that it owns its key range, removing
-//! markers left by crashed processes, and closing it gracefully.
+//! the commit marker keys (see `attempt`) left by crashed processes, and closing it gracefully.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -230,7 +230,7 @@ fn remove(transaction: &dyn ClientTransaction, key: &bytes::Bytes) -> Result<(),
     Ok(())
 }
 
-/// Clears a range. The transaction is self-conflicting, so an attempt with an unknown outcome
+/// Clears a range. The range is also a read conflict range, so an attempt with an unknown outcome
 /// cannot take effect after its retry.
 async fn clear(core: &Core, range: &KeyRange) -> Result<(), Code> {
     let transaction = core.transaction(TransactionPurpose::Commit)?;

@@ -31,8 +31,8 @@ pub struct RemoteStore {
 }
 
 impl RemoteStore {
-    /// Connects to `host:port` in plaintext and waits for the first greeting. Must be called within
-    /// the Tokio runtime that drives the network.
+    /// Connects to `host:port` in plaintext and waits for the protocol handshake. Must be called
+    /// within the Tokio runtime that drives the network.
     ///
     /// # Errors
     /// Returns [`ConnectError`] if the server is unreachable or rejects this client.

@@ -57,7 +57,7 @@ impl Fields {
         Ok(self.bytes.get_u128_le())
     }
 
-    /// A length or an offset in memory.
+    /// Reads a 32-bit length or offset as a `usize`.
     pub(crate) fn size(&mut self) -> FieldResult<usize> {
         Ok(usize::try_from(self.u32()?).unwrap_or(usize::MAX))
     }
@@ -200,8 +200,9 @@ impl Fields {
     }
 }
 
-/// Maps a reason to the `&'static str` that the store interface requires. The client validates
-/// requests itself, so the server can return only a few reasons.
+/// Maps the server's reason for rejecting an invalid request to the `&'static str` that the store
+/// interface requires. The client validates requests itself, so the server can return only a few
+/// reasons.
 fn known_reason(text: &str) -> &'static str {
     const KNOWN: [&str; 2] = ["the read version is in the future", "there are too many lanes"];
     let known = KNOWN.iter().find(|known| **known == text);
@@ -221,7 +222,7 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Writes a reason, truncated to its limit.
+/// Writes an error message, truncated to `REASON_BYTES_MAX`.
 fn put_text(out: &mut Vec<u8>, text: &str) {
     let mut end = text.len().min(REASON_BYTES_MAX);
     while !text.is_char_boundary(end) {

@@ -28,9 +28,9 @@ impl fmt::Debug for ClientId {
 }
 
 /// The identity that a client presents. For each client id, the server serves the highest
-/// incarnation it has seen and rejects lower ones. A request from a dead or paused process
-/// therefore either takes effect before a newer process is admitted, or does not take effect at
-/// all.
+/// incarnation (process start count) it has seen and rejects lower ones. A request from a dead or
+/// paused process therefore either takes effect before a newer process is admitted, or does not
+/// take effect at all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClientIdentity {
     /// The client id.
@@ -143,8 +143,7 @@ pub struct ServerConfig {
     pub commit_bytes_max: usize,
     /// The maximum size of commits in flight across all sessions, in bytes. Default 256 Mi.
     pub commit_bytes_total_max: usize,
-    /// The maximum number of snapshots per session. Beyond it, the oldest is dropped. Default 1
-    /// 024.
+    /// The maximum number of snapshots per session. Beyond it, the oldest is dropped. Default 1024.
     pub snapshots_max: usize,
     /// The settings for detecting a lost client.
     pub liveness: Liveness,

@@ -10,9 +10,10 @@ use std::io;
 pub enum CloseReason {
     /// The two sides speak different versions of the protocol.
     Version,
-    /// The first frame was not a greeting.
+    /// The first frame was not a handshake message.
     NoGreeting,
-    /// A newer incarnation of the client has connected.
+    /// A more recently started process (a higher incarnation) has connected with the same client
+    /// id.
     Superseded,
     /// Another process has connected with the same client id and the same incarnation.
     SameIncarnation,

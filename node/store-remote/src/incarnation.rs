@@ -1,12 +1,13 @@
-//! The incarnation counter of a client: a small file that is made durable before its number is
-//! used, so that no two processes get the same incarnation (OWN-1).
+//! The incarnation counter of a client, which counts its process starts. It is a small file that is
+//! made durable before its number is used, so that no two processes get the same incarnation
+//! (OWN-1).
 
 use std::path::{Path, PathBuf};
 
 use schema_env::{Disk, DiskError, read_file, replace_file};
 
 const FILE: &str = "incarnation";
-/// The number and its checksum.
+/// The size of the counter in the file, where it is followed by its checksum.
 const NUMBER_BYTES: usize = 8;
 const FILE_BYTES: usize = NUMBER_BYTES + 4;
 

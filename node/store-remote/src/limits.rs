@@ -17,7 +17,7 @@ pub const ITEMS_MAX: usize = 1 << 20;
 pub const ITEM_MEMORY_BYTES: usize = 96;
 /// The maximum encoding overhead of a mutation or range, excluding its keys and values, in bytes.
 pub const ITEM_FRAME_BYTES_MAX: usize = 13;
-/// The maximum length of a transmitted reason, in bytes. Longer reasons are truncated.
+/// The maximum length of a transmitted error message, in bytes. Longer messages are truncated.
 pub const REASON_BYTES_MAX: usize = 1 << 10;
 /// The maximum size of a range page in bytes, which may be exceeded by one item. A page that
 /// reaches it ends early and reports that more rows follow.
@@ -37,8 +37,8 @@ pub const READS_IN_FLIGHT_MAX: usize = 1_024;
 pub const READS_AT_ONCE_MAX: usize = 64;
 /// The maximum size of queued replies, in bytes. Beyond it, the server stops reading requests.
 pub const REPLIES_WAITING_BYTES_MAX: usize = 8 << 20;
-/// The maximum number of clients whose incarnations the server tracks. Further clients are
-/// rejected.
+/// The maximum number of clients whose incarnations (process start counts) the server tracks.
+/// Further clients are rejected.
 pub const CLIENTS_MAX: usize = 1_024;
 /// The retry delay suggested to callers during overload, in milliseconds.
 pub const RETRY_AFTER_MS: u64 = 10;

@@ -1,7 +1,8 @@
 //! Key blinding: maps a row's key to its key in the underlying store by replacing the strings with
 //! keyed digests.
 //!
-//! The family tag, the index name, the tenant and all numbers stay in plaintext. So does the
+//! A row's key is a tuple of strings and numbers. Its first element, the family tag, names the kind
+//! of row. That tag, the index name, the tenant and all numbers stay in plaintext. So does the
 //! qualifier in the key of an entity's row: a source, a timer name or a resource type. A replaced
 //! element has a fixed length, so a prefix range maps to a range in the underlying store. The order
 //! of strings is lost, and callers must not depend on it.
@@ -27,8 +28,9 @@ const BLIND_BYTES: usize = 12;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct UnknownLayout;
 
-/// The tags of the families that contain no personal data and are not encrypted: ownership, hold
-/// marks and store metadata. Any family added to the layout is encrypted by default.
+/// The tags of the families that contain no personal data and are not encrypted: shard owners,
+/// shard fencing tokens (`Family::HoldMark`) and store metadata. Any family added to the layout is
+/// encrypted by default.
 const CLEAR_TAGS: [&[u8]; 3] = [b"own", b"h", b"meta"];
 
 /// Returns whether the row with this key, or a range that starts with it, is stored in plaintext.
@@ -36,7 +38,8 @@ pub(crate) fn is_clear(key: &[u8]) -> bool {
     CLEAR_TAGS.into_iter().any(|tag| has_tag(key, tag))
 }
 
-/// Returns whether the row represents a record's encryption key.
+/// Returns whether this is the key of a data key row: a virtual row that represents an entity's
+/// encryption key. Clearing the row destroys that encryption key.
 pub(crate) fn is_data_key(key: &[u8]) -> bool {
     has_tag(key, b"k")
 }
@@ -74,7 +77,7 @@ pub(crate) struct ParsedKey<'a> {
     /// The number directly before the last string, if the key ends with a string.
     before_last: Option<u64>,
     last_number: Option<u64>,
-    /// The last text.
+    /// The last string in the key, still in its tuple encoding.
     last_text: &'a [u8],
 }
 
@@ -138,7 +141,8 @@ impl<'a> ParsedKey<'a> {
         };
         // The name of an index precedes the tenant.
         self.tenant_at = if self.family == Some(Family::Index) { 2 } else { 1 };
-        // The qualifier follows the tenant and the record's key.
+        // The qualifier (source, timer name or resource type) is the fourth string, after the
+        // family tag, the tenant and the entity key.
         self.besides_at = is_of_record.then_some(3);
     }
 
@@ -161,8 +165,8 @@ impl<'a> ParsedKey<'a> {
             | Family::DataKey => KeyOwner::Entity(*self.numbers.first()?),
             // The hash follows the shard and the time.
             Family::Timer => KeyOwner::Entity(*self.numbers.get(2)?),
-            // These rows record actions on a person and are retained longer than the person's data,
-            // so they use the tenant's encryption key.
+            // Audit index rows and message idempotency records are retained longer than the
+            // patient's data, so they use the tenant's encryption key.
             Family::AuditByEntity | Family::MessageDone => KeyOwner::Tenant,
             Family::Raw => match self.numbers.first() {
                 Some(kind) if !self.tenant.is_empty() => KeyOwner::Named(u8::try_from(*kind).ok()?),
@@ -243,7 +247,8 @@ impl KeyBlinder {
                     if seen.stays_plaintext(raw[0]) {
                         stored.extend_from_slice(raw);
                     } else {
-                        // The first blinded string is usually the record's name.
+                        // The first blinded string is usually the entity key, which consecutive
+                        // rows share, so its digest is cached.
                         if texts.is_empty() && last.raw[..] != *raw {
                             let blind = self.digest(raw);
                             *last = LastText { raw: SmallVec::from_slice(raw), blind };

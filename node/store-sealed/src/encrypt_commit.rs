@@ -146,10 +146,10 @@ BufferedMutation::Row(row)
         Ok(piece)
     }
 
-    /// Translates a mutation that clears a data key row into the destruction of that encryption
-    /// key. It writes a row that names the encryption key, so that the key is destroyed even if the
-    /// process exits first. Later rows are encrypted with the subject's next key and remain
-    /// readable.
+    /// Schedules the destruction of an entity's encryption key, which callers request by clearing
+    /// its `Family::DataKey` row. The commit stores a row that lists the key to destroy, so that
+    /// the destruction completes even if the process exits first. Later rows of the entity are
+    /// encrypted with a new key and remain readable.
     fn schedule_key_destruction(&mut self, key: &[u8]) -> Result<BufferedMutation, UnknownLayout> {
         let (place, subject) = self.sealer.subject(&mut self.memo, key)?;
         let to_destroy = self.keys.keys_to_destroy(subject);

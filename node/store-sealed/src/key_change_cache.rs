@@ -1,6 +1,6 @@
-//! A cache of the last key change, read once per version of a shared store. Every command opens a
-//! snapshot, many at the same version, and without the cache all would read the same row from the
-//! same server.
+//! Caches the key change row, which records when any node last rotated or destroyed an encryption
+//! key, so that the row is read once per store version. Every command opens a snapshot, many at the
+//! same version, and without the cache all would read the same row from the same server.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -3,8 +3,8 @@
 //!
 //! A keyring is replaced atomically. A copy of it together with the root key yields all keys that
 //! had not been destroyed when it was written. The root key may be a remote service, so it is used
-//! at process startup and in the background. A request only waits for it on a node that has not yet
-//! seen a rewrapped keyring.
+//! at process startup and in the background. A request waits for the root key only if another node
+//! has rewrapped the keyring and this node has not loaded it yet.
 
 use schema_env::Rng;
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ pub(crate) struct Keyring {
 /// Checks that a root key can unwrap a stored keyring.
 ///
 /// # Errors
-/// [`SealError`]: it does not, or there is none.
+/// Returns [`SealError`] if the root key is missing or wrong, or the keyring is corrupt.
 pub async fn open_keyring(bytes: &[u8], root: &dyn RootKey) -> Result<(), SealError> {
     Keyring::unwrap(bytes, root, None).await.map(drop)
 }
@@ -88,7 +88,8 @@ impl Keyring {
         Ok(Self { store, blinding, starts: Vec::new(), keys, wrapping })
     }
 
-    /// Unwraps a keyring. The root key is not used if the keyring's wrapping key is `known`.
+    /// Decrypts a stored keyring. If its wrapping key is the one already unwrapped in `known`, the
+    /// root key is not called.
     pub(crate) async fn unwrap(
         bytes: &[u8],
         root: &dyn RootKey,

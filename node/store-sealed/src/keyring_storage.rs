@@ -31,7 +31,7 @@ const NAME_BYTES: usize = 16;
 
 pub(crate) type KeyringFuture<'a, T> = BoxFuture<'a, Result<T, SealError>>;
 
-/// Identifies the stored keyring; `None` if there is none.
+/// Identifies one revision (edition) of the stored keyring; `None` if there is none.
 pub(crate) type KeyringEdition = Option<Bytes>;
 
 /// A keyring in its stored form.
@@ -47,7 +47,7 @@ pub(crate) struct KeyringChange {
     pub(crate) former: KeyringEdition,
     /// If set, the change initialises a new store as an encrypted store with this id.
     pub(crate) begins: Option<[u8; 16]>,
-    /// Whether all nodes must load it before they read or write again.
+    /// Whether all nodes must load the new keyring before they read or write again.
     pub(crate) is_key_change: bool,
 }
 

@@ -1,5 +1,6 @@
-//! The live keys, grouped in generations, and the keys scheduled for destruction. Wrapping and
-//! storage are handled in `keyring` and `keyring_storage`.
+//! The live encryption keys and those scheduled for destruction. Each key rotation starts a new
+//! generation of keys. A subject is the owner of a key: an entity, a tenant or the store. Wrapping
+//! and storage are handled in `keyring` and `keyring_storage`.
 
 use actors_store::{Version, Versionstamp};
 use serde::{Deserialize, Serialize};
@@ -17,15 +18,16 @@ pub(crate) struct GenerationNumber(pub(crate) u8);
 /// A generation in its stored form.
 pub(crate) type Generation = (GenerationNumber, Vec<TreeNode>);
 
-/// The last key change by any node, with a store version at which it was the latest. Compare only
-/// the versions: a restored store may contain versionstamps from another cluster.
+/// A store version, and the versionstamp of the last key rotation or destruction as of that
+/// version. Use only the version to decide which value is newer: a restored store may contain
+/// versionstamps from another cluster.
 pub(crate) type LastKeyChange = (Version, Versionstamp);
 
 /// All keys that were not destroyed.
 #[derive(Clone)]
 pub(crate) struct Keys {
-    /// A number that changes with every key change, assigned by the code that encrypts with these
-    /// keys.
+    /// A number that `Sealer` changes after every key rotation or destruction, to invalidate its
+    /// cache of derived keys.
     pub(crate) edition: u64,
     /// The last key change that these keys include, if nodes share the store.
     pub(crate) key_change: Option<LastKeyChange>,
@@ -79,7 +81,8 @@ impl Keys {
         self.generations.iter().find(|(number, _)| *number == wanted).map(|(_, tree)| tree)
     }
 
-    /// Returns the index of a subject's current key, or `None` if all its keys have been destroyed.
+    /// Returns the incarnation of a subject's current key, which starts at 0 and increases with
+    /// each destruction. Returns `None` if all its keys have been destroyed.
     pub(crate) fn incarnation(&self, of: GenerationNumber, subject: Subject) -> Option<u8> {
         let tree = self.tree(of)?;
         (0..=INCARNATIONS_MAX).find(|incarnation| tree.has(&subject.path(*incarnation)))

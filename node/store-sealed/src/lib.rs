@@ -1,10 +1,11 @@
 //! Encryption at rest: an implementation of the store interface that wraps any other and encrypts
 //! everything it stores (KEY-1).
 //!
-//! A row's value is encrypted with AES-256-GCM under the encryption key of the subject that the row
-//! describes. The strings in the row's key are replaced by keyed digests, and the strings
-//! themselves are stored in the encrypted value. Numbers, shards, hashes and tenant names are
-//! unchanged, so key ranges are preserved.
+//! A row's value is encrypted with AES-256-GCM under the encryption key of the row's subject: the
+//! entity (such as a patient) that it describes, or else the tenant or the store. The strings in
+//! the row's key are replaced by keyed digests, and the strings themselves are stored in the
+//! encrypted value. Numbers, shards, hashes and tenant names are unchanged, so key ranges are
+//! preserved.
 //!
 //! Patient keys are leaves of one key tree (`tree`), so they are derived instead of stored or
 //! looked up. Any key can be destroyed (crypto-shredding): the keyring then can no longer derive

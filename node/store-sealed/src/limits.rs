@@ -5,7 +5,8 @@ pub const INCARNATIONS_MAX: u8 = u8::MAX;
 /// The maximum number of concurrent key generations: the one used for writes, plus older ones that
 /// still encrypt some rows.
 pub const GENERATIONS_MAX: usize = 8;
-/// The maximum number of cached keys for recently written subjects. Each takes about 1 kB.
+/// The maximum number of cached encryption keys of recently written entities and tenants. Each
+/// takes about 1 kB.
 pub const KEYS_CACHED_MAX: usize = 32_768;
 /// The maximum size by which an encrypted value exceeds the plaintext value plus the strings of its
 /// key, in bytes.

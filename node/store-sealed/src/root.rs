@@ -50,7 +50,7 @@ pub trait RootKey: Send + Sync {
 
 /// The first word of each line of the file.
 const MARK: &str = "medulla-root-key";
-/// The separator between the file name and a random number in the name of the temporary file.
+/// The infix of temporary file names, between the root key's file name and a random number.
 const DRAFT: &str = ".draft-";
 const NUMBER_BYTES: usize = 4;
 

@@ -6,6 +6,9 @@
 //! The stored key is authenticated as associated data, so a row cannot be moved to another key.
 //!
 //! Nonces come from `nonces`, and are never reused, even across keys.
+//!
+//! The owner, or subject, of an encryption key is an entity, a tenant or the store. Its incarnation
+//! counts how often its key has been destroyed.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -31,7 +34,8 @@ const LENGTH_BYTES: usize = 2;
 
 /// The key currently used to write a subject's rows.
 pub(crate) struct CurrentKey {
-    /// The edition of the keys that it was derived from. It is derived again after any key change.
+    /// The `Keys::edition` from which this key was derived. The key is derived again when the
+    /// edition changes, after any key rotation or destruction.
     edition: u64,
     generation: GenerationNumber,
     incarnation: u8,
@@ -243,8 +247,8 @@ impl Sealer {
         })
     }
 
-    /// For a data key row, returns its key in the underlying store and the subject whose encryption
-    /// key the row represents.
+    /// Takes the key of a `Family::DataKey` row, which represents an entity's encryption key.
+    /// Returns the row's key in the underlying store, and the subject that owns the encryption key.
     pub(crate) fn subject(
         &self,
         memo: &mut SealMemo,
@@ -408,8 +412,8 @@ impl<'a> Opener<'a> {
         let current = match ready {
             Some(ready) => ready,
             None => {
-                // Record keys and tenant keys share little of their tree path, so each has its own
-                // descent.
+                // Entity keys and tenant keys share little of their path through the key tree, so
+                // each kind has its own cached path.
                 let last = &mut self.descents[usize::from(subject.class == 2)];
                 if last.1 != generation {
                     *last = (TreeDescent::default(), generation);

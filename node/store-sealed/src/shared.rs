@@ -36,19 +36,20 @@ use crate::sealer::Sealer;
 /// The retry delay for a commit that failed because the store was unavailable, in milliseconds.
 const RETRY_AFTER_MS: u64 = 50;
 
-/// The status of keyring copies made before an erasure.
+/// Whether copies of the keyring made before an erasure, such as backups, can still reveal the
+/// erased record's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Copies {
     /// No record was erased.
     None,
-    /// The root key can no longer unwrap them.
+    /// The root key can no longer unwrap the copies.
     Forgotten,
     /// The root key can still unwrap the copies. The root key is stored in files on several nodes,
     /// so its version cannot be replaced everywhere at once.
     Open,
 }
 
-/// A keyring with its stored edition.
+/// A keyring with the id of its stored revision.
 struct CurrentKeyring {
     keyring: Keyring,
     edition: KeyringEdition,
@@ -398,7 +399,8 @@ impl SealedShared {
         let lane = request.lane;
         let mut draft = SealedCommit::new(&self.sealer, &keys);
         let Ok(mut request) = draft.request(request) else {
-            // Send an invalid request so that the underlying store records the lane's failure.
+            // The request cannot be encrypted. Send a deliberately invalid one in its lane, so that
+            // the underlying store rejects it and the lane's later commits.
             let backwards = KeyRange::new(&b"b"[..], &b"a"[..]);
             let refused =
                 CommitRequest { write_conflicts: vec![backwards], lane, ..<_>::default() };

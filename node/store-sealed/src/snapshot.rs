@@ -51,8 +51,9 @@ impl SealedSnapshot {
             return self.inner.get(key).await;
         }
         if is_data_key(key) {
-            // Every record has an encryption key, so a data key row is always returned. This tells
-            // the caller that there is a key to destroy.
+            // A data key row is virtual: it represents an entity's encryption key. Every entity has
+            // one, so the row is always returned, which tells the caller that there is a key to
+            // destroy.
             let message = if self.sealer.is_unsaved() { KEYS_UNSAVED } else { b"" };
             return Ok(Some(Bytes::from_static(message)));
         }
@@ -178,7 +179,8 @@ impl OfflineInspection {
             (Some(marker), Some(keyring)) if marker != keyring.store[..] => {
                 Err(SealError::KeyringForeign)
             }
-            // A missing marker row is accepted, because that row may itself be corrupt.
+            // The row that marks the store as encrypted is not required here, because it may itself
+            // be corrupt.
             (_, Some(keyring)) => {
                 // This reader never encrypts, so the nonces are unused.
                 let nonces = Nonces::new(NoncePrefix::default());

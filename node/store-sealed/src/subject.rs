@@ -1,4 +1,4 @@
-//! The owner of an encryption key.
+//! The owner of an encryption key: an entity, a tenant or the entire store.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

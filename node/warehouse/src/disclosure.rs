@@ -228,7 +228,8 @@ impl Tracer {
                 Expr::WindowFunction(mut call)
                     if PICKS.contains(&call.fun.name()) && call.params.null_treatment.is_none() =>
                 {
-                    // The same call on the key column identifies the patient of the other row.
+                    // These functions return a value from another row. Apply the same function to
+                    // the hidden key column to find that row's patient.
                     let offset = call.params.args.get(1).cloned();
                     for key in input.key_columns() {
                         call.params.args = [key].into_iter().chain(offset.clone()).collect();

@@ -36,7 +36,7 @@ use crate::table::STORE;
 use crate::{results, text, versions};
 
 const BYTES_PER_MB: usize = 1024 * 1024;
-/// Replaces a message that may contain patient data.
+/// The generic error message that replaces a query engine message, which may contain patient data.
 const UNSUITABLE: &str = "the query failed on a value that is invalid for the operation";
 /// More specific replacement messages, selected by a substring of the original.
 const FAILURES: [(&str, &str); 3] = [

@@ -1,5 +1,5 @@
-//! Internal aggregate functions that summarise the people in a group as text. They are added to
-//! plans and cannot be called from a query.
+//! Internal aggregate functions whose result is a string that describes a group: its patient keys,
+//! or a sketch of its values. They are added to plans and cannot be called from a query.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -24,7 +24,7 @@ pub(crate) trait Fold: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// Adds a row, given its first argument and its second argument (0 if absent).
     fn add(&mut self, text: &str, number: f64);
 
-    /// Merges the result of [`Fold::text`] for other rows.
+    /// Merges in a partial summary of other rows, as serialised by [`Fold::text`].
     fn merge(&mut self, text: &str);
 
     /// The summary as text.
@@ -76,7 +76,8 @@ impl<F: Fold> AggregateUDFImpl for Function<F> {
     }
 }
 
-/// Visits the index, text and number of each row that passes the filter and has a text.
+/// Calls `visit` with the row index and the aggregate's two arguments, for each row that passes the
+/// filter and whose first argument is not NULL.
 fn for_each(
     values: &[ArrayRef],
     filter: Option<&BooleanArray>,

@@ -349,7 +349,8 @@ impl Groups {
     }
 }
 
-/// Returns a `Part` with a placeholder plan, used to pass on the person column and facts unchanged.
+/// Wraps a person column and the columns' privacy properties (`Facts`) in a `Part` with a
+/// placeholder plan, to pass them on unchanged.
 fn input_facts(person: Option<Column>, facts: Vec<Facts>) -> Part {
     Part { plan: LogicalPlan::default(), person, facts }
 }
@@ -362,7 +363,8 @@ fn equality_operands(expression: &Expr) -> Option<(&Expr, &Expr)> {
     }
 }
 
-/// Combines the facts of a column that comes from two inputs.
+/// Combines the privacy properties of a column that comes from two inputs, keeping the more
+/// restrictive value of each.
 const fn either(a: Facts, b: Facts) -> Facts {
     Facts {
         is_key: a.is_key || b.is_key,

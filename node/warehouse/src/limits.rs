@@ -13,8 +13,8 @@ pub const QUERIES_RUNNING_MAX: usize = 4;
 pub const QUERIES_QUEUED_MAX: usize = 64;
 /// The default minimum number of people in a group, for aggregate-only queries.
 pub const PEOPLE_PER_GROUP_MIN: u64 = 5;
-/// The number of a caller's earlier statistics with which a new one is compared, for aggregate-only
-/// queries.
+/// The number of a caller's earlier statistics with which a new one is compared, to detect
+/// differencing attacks on aggregate-only queries.
 pub const HISTORY_STATISTICS_MAX: usize = 4096;
 /// The maximum number of callers whose statistics history is kept.
 pub const HISTORIES_MAX: usize = 128;

@@ -1,5 +1,6 @@
-//! Expands measures and registries in a query. `FROM measure_NAME('2026')` is replaced by the query
-//! that the definition generates for that period, which is then checked like any other subquery.
+//! Expands clinical quality measures and disease registries in a query. `FROM measure_NAME('2026')`
+//! is replaced by the query that the definition generates for that period, which is then checked
+//! like any other subquery.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "new parser versions add enum variants")]
 

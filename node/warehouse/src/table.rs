@@ -44,7 +44,7 @@ const PARTITION_TIME_COLUMNS: &[(&str, &str)] =
 /// A table at a version. Queries reach it only through `ProtectedTable`.
 pub(crate) struct LakeTable {
     pub(crate) name: String,
-    /// `None` if the table's Delta log declares no protection.
+    /// The table's row-level access rule; `None` if its Delta log declares none.
     pub(crate) protection: Option<Protection>,
     place: TableLocation,
     columns: TableSchema,

@@ -24,7 +24,8 @@ use crate::position::unknown_name_error;
 const ONLY_SELECT: &str =
     "only one SELECT statement is allowed: queries cannot modify data or read or write files";
 
-/// Plans a query. Withheld tables can be read only through measures and registries, not by name.
+/// Plans a query. The tables in `withheld` can be read only through the `measure_` and `registry_`
+/// table functions, not by name.
 ///
 /// # Errors
 /// Returns [`WarehouseError::Text`] if the query is invalid, or [`WarehouseError::NotAllowed`] if

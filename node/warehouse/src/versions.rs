@@ -45,7 +45,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The tables that lack rows according to `lake_error`.
+    /// Returns the tables from which rows are missing, as recorded in the `lake_error` table.
     pub(crate) fn incomplete(&self, lake: &Files) -> Result<Vec<String>, LakeError> {
         let Some(place) = self.tables.get(LAKE_ERROR) else { return Ok(Vec::new()) };
         let named = incomplete_tables(lake, place.delta_version)?;

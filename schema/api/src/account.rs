@@ -67,7 +67,8 @@ pub struct AccountRequest {
 pub struct AccountChanged {
     /// The account name.
     pub name: String,
-    /// The new second factor for an authenticator app. It is returned only once.
+    /// The `otpauth` URI with the new TOTP secret, for an authenticator app. It is returned only
+    /// once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub otpauth: Option<String>,
 }

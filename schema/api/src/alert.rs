@@ -76,7 +76,7 @@ pub struct Muted {
     pub until: Time,
 }
 
-/// A call about an alert.
+/// A notification about an alert, sent to screens or to the paging system.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Call {
     /// The time of the call.

@@ -108,7 +108,7 @@ pub struct TreeHead {
     pub key_id: String,
     /// The signature.
     pub signature: String,
-    /// The signed content together with its signature.
+    /// The encoded tree head together with its signature.
     pub signed: String,
 }
 
@@ -147,7 +147,7 @@ pub struct LogReport {
     pub records: u64,
     /// The index of the first record that failed verification.
     pub first_bad: Option<u64>,
-    /// Records below this index are covered by a trusted head.
+    /// Records below this index are covered by a trusted signed tree head.
     pub proven_below: u64,
     /// Number of signed heads checked.
     pub heads_checked: u64,

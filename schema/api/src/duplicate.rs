@@ -23,7 +23,7 @@ pub struct Duplicate {
     /// The keys of the two records.
     #[schemars(length(min = 2, max = 2))]
     pub patients: Vec<String>,
-    /// The verdict.
+    /// The matching result: `same` (one person) or `review` (needs manual review).
     #[schemars(extend("enum" = ["same", "review"]))]
     pub verdict: String,
     /// The probability, from 0 to 1.
@@ -34,7 +34,7 @@ pub struct Duplicate {
     pub rule: Option<String>,
     /// The agreement of each field.
     pub fields: Vec<FieldAgreement>,
-    /// Alternative explanations.
+    /// An explanation for the similarity other than that the records describe one person.
     pub otherwise: Otherwise,
 }
 
@@ -49,7 +49,7 @@ pub struct FieldAgreement {
     pub weight: f64,
 }
 
-/// An alternative explanation.
+/// An explanation of why the records of two different people are similar.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Otherwise {
     /// The alternative relationship, for example `strangers` or `twins`.

@@ -21,7 +21,7 @@ pub struct Inventory<N = Node> {
     pub listeners: Vec<Listener>,
     /// Where data are stored.
     pub store: StorePlace,
-    /// Ids of the keys that sign audit heads.
+    /// Ids of the keys that sign the Merkle tree heads of the audit logs.
     pub audit_keys: Vec<String>,
     /// The users and systems that used the data. Without `limit`, all are returned.
     pub systems: Vec<SystemUse>,

@@ -1,4 +1,6 @@
 //! Collects the resources that are generated while a document is converted.
+//!
+//! Each resource has a `DraftName`: a stable key by which it is recognised when it is sent again.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +37,8 @@ pub(crate) struct Document<'a> {
     scope: String,
     drafts: Vec<ConvertedResource>,
     known: BTreeMap<(String, DraftName), usize>,
-    /// The trigger code extensions of reportable resources, by reference.
+    /// The eICR trigger code extension of each resource that triggered the case report, keyed by
+    /// the reference to that resource.
     triggers: BTreeMap<String, Value>,
     is_full: bool,
 }
@@ -196,7 +199,8 @@ impl<'a> Document<'a> {
         }
     }
 
-    /// Adds the trigger code extension to each of a section's references that has one.
+    /// Adds the eICR trigger code extension to those section entries whose resource triggered the
+    /// case report.
     pub(crate) fn with_trigger_flags(&self, references: Vec<Value>) -> Vec<Value> {
         let flagged = references.into_iter().map(|mut reference| {
             if let Some(flag) = self.triggers.get(target(&reference)) {
@@ -212,7 +216,7 @@ impl<'a> Document<'a> {
         self.triggers.keys().map(|link| reference(link, "")).collect()
     }
 
-    /// Returns all resources and faults as one `Part`.
+    /// Returns all resources and faults as one `Part`, the unit that is stored in one transaction.
     pub(crate) fn finish(self, root: &Element) -> Part {
         let faults = self.source.into_faults();
         let requested = self.drafts.iter().map(|built| built.serial);
@@ -325,7 +329,7 @@ pub(crate) fn trigger(element: &Element) -> Option<Value> {
     Some(prune_empty(json!({ "url": TRIGGER, "extension": [set, version, code] })))
 }
 
-/// The prefix of the case report templates.
+/// The prefix of the eICR template OIDs, after `2.16.840.1.113883.10.20.`.
 pub(crate) const CASE_REPORT: &str = "15.2.3.";
 
 pub(crate) const TRIGGER: &str =

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::xml::Element;
 
-/// Returns the paths of the elements with the given serials, in one traversal of the document.
+/// Returns the paths of the elements with the given serials (indices in document order), in one
+/// traversal of the document.
 pub(crate) fn element_paths(root: &Element, requested: &BTreeSet<u32>) -> BTreeMap<u32, String> {
     let mut found = BTreeMap::new();
     let mut steps = vec![root.name.to_string()];

@@ -64,7 +64,7 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, root: &'a Element) -> Header
     Header { authors, attesters, custodian, encounter }
 }
 
-/// Returns the `DraftName` of a document, which all of its versions share.
+/// Returns the key by which a resent document is recognised. All versions of the document share it.
 fn name(document: &Document<'_>, root: &Element) -> DraftName {
     let replaced = root.children("relatedDocument");
     let replaced = replaced.filter(|one| one.attribute("typeCode") == Some("RPLC"));

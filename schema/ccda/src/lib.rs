@@ -40,7 +40,7 @@ use crate::xml::Element;
 pub use fuzz::fuzz_entry;
 
 const DOCUMENT: &str = "ClinicalDocument";
-/// Header elements, which are meaningless outside a document.
+/// CDA header elements. Input with one of these as its root is rejected as a fragment.
 const HEADERS: [&str; 7] = [
     "author",
     "componentOf",
@@ -51,8 +51,8 @@ const HEADERS: [&str; 7] = [
     "recordTarget",
 ];
 
-/// Converts a document to resources, returned as a single `Part`. Uses about ten times the
-/// document's size in memory.
+/// Converts a document to resources, returned as a single `Part` (one transaction). Uses about ten
+/// times the document's size in memory.
 ///
 /// # Errors
 /// Fails if the input is not well-formed XML, is not a clinical document, or does not identify a

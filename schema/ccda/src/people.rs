@@ -205,7 +205,8 @@ impl<'a> Document<'a> {
         self.add_shared(name, role, resource, display.as_deref().unwrap_or_default())
     }
 
-    /// Adds a resource that many documents share. Within a document, the first description is kept.
+    /// Adds a resource that is not specific to the patient, such as an organisation. If the
+    /// document describes it several times, the first description is kept.
     pub(crate) fn add_shared(
         &mut self,
         name: DraftName,

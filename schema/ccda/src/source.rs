@@ -18,7 +18,7 @@ const URI_SYSTEM: &str = "urn:ietf:rfc:3986";
 /// The OID of [`URI_SYSTEM`].
 const URI_SYSTEM_OID: &str = "2.16.840.1.113883.4.873";
 
-/// Conversion faults, keyed by element serial and reason.
+/// Conversion errors, keyed by the element's index in document order and by the message.
 pub(crate) type Faults = BTreeMap<(u32, &'static str), ErrorCode>;
 
 /// The source document of a conversion.
@@ -199,7 +199,8 @@ pub(crate) fn id_parts(id: &Element) -> Option<(&str, &str)> {
     Some((root, extension))
 }
 
-/// Returns the globally unique name of an `II`.
+/// Formats an `II` as the globally unique string `root^extension`, or `root` if it has no
+/// extension.
 pub(crate) fn id_name(id: &Element) -> Option<String> {
     let (root, extension) = id_parts(id)?;
     let root = root.to_ascii_lowercase();
@@ -249,7 +250,7 @@ pub(crate) fn no_known(code: &str, display: &str) -> Value {
 }
 
 /// Returns whether a negated entry has no code or only a generic one, which means that the patient
-/// has nothing of that kind.
+/// has none at all, as in "no known medications".
 pub(crate) fn negates_all(element: &Element, coded_value: &Value) -> bool {
     /// The generic SNOMED CT codes for medication, procedure and vaccine.
     const KINDS: [&str; 3] = ["410942007", "71388002", "787859002"];

@@ -189,7 +189,8 @@ const TEMPLATES: [(&str, Kind); 80] = [
     ("15.2.3.37", Kind::Detail),
 ];
 
-/// The codes of details for which many senders omit the template.
+/// Codes that identify a `Kind::Detail`, such as a status, comment or severity. Many senders omit
+/// the template id of these statements.
 const DETAILS: [&str; 8] =
     ["33999-4", "48767-8", "76662-6", "77975-1", "82606-5", "92235-1", "92236-9", "SEV"];
 

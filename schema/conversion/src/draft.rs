@@ -6,7 +6,7 @@ use schema_types::phi::Phi;
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
-/// The scheme of references between drafts.
+/// The URI prefix of references between drafts.
 const SCHEME: &str = "urn:draft:";
 
 /// A self-contained unit of a file, such as one document, claim or batch of measurements. It is
@@ -15,8 +15,8 @@ const SCHEME: &str = "urn:draft:";
 pub struct Part {
     /// The position in the file, for example `ST[2]` or `ClinicalDocument`.
     pub place: String,
-    /// When the sender created the part. It prevents an older version that arrives late from
-    /// replacing newer data. If `None`, the order of arrival applies.
+    /// When the sender created this content. The timestamp prevents an older version that arrives
+    /// late from replacing newer data. If `None`, the order of arrival applies.
     pub stated_at: Option<Timestamp>,
     /// The converted resources. Referenced resources come first.
     pub drafts: Vec<Draft>,

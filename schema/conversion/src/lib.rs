@@ -1,7 +1,7 @@
-//! The common output of all format converters: FHIR resource drafts, each with its position in the
-//! source file. Each format has its own converter crate, which is independent of the actors. The
-//! node assigns ids to the drafts, identifies the patients, and stores the drafts in the same way
-//! as FHIR input.
+//! The common output of all format converters: drafts (FHIR resources without ids), each with its
+//! position in the source file. Each format has its own converter crate, which is independent of
+//! the actors. The node assigns ids to the drafts, identifies the patients, and stores the drafts
+//! in the same way as FHIR input.
 //!
 //! Converters never panic, have named limits, and report the position of a fault without quoting
 //! the input (PHI-1).

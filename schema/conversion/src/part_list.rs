@@ -1,6 +1,7 @@
-//! Buffers each `Part` of a file between conversion and storage. As JSON values, the converted
-//! resources of a table or a claim batch are 50 to 200 times larger than the file, so all but the
-//! latest parts are held in one compressed stream and restored one at a time.
+//! Buffers each `Part` of a file (the resources of one transaction, such as one claim) between
+//! conversion and storage. As JSON values, the converted resources of a table or a claim batch are
+//! 50 to 200 times larger than the file, so all but the latest parts are held in one compressed
+//! stream and restored one at a time.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
@@ -152,7 +153,8 @@ fn corrupt(_: io::Error) -> Refusal {
 /// the source bytes.
 type PartHead = (String, Option<i64>, usize, Vec<(String, String, String)>, usize);
 
-/// Writes a line for the part, two lines for each draft, and then the bytes.
+/// Serialises a part: one JSON line with its `PartHead`, two for each draft (name and position,
+/// then the resource), and finally the source bytes.
 fn pack(part: &Part, stream: &mut impl Write) -> io::Result<()> {
     let Part { place, stated_at, drafts, left, bytes } = part;
     let left: Vec<_> =

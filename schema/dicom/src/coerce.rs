@@ -24,8 +24,8 @@ const ITEM: Tag = Tag(0xFFFE, 0xE000);
 
 impl Coercion {
     /// Returns the complete file with the changes applied, in its transfer syntax. `file` is the
-    /// parsed form of `bytes`, and `at` is a DT value. Returns `None` if the data set is nested too
-    /// deeply or cannot be inflated.
+    /// parsed form of `bytes`, and `at` is the modification time, as a DICOM DT value. Returns
+    /// `None` if the data set is nested too deeply or cannot be inflated.
     #[must_use]
     pub fn rewrite_file(&self, file: &DicomFile<'_>, bytes: &[u8], at: &str) -> Option<Vec<u8>> {
         let (head, stored) = bytes.split_at_checked(file.data_set_at)?;
@@ -231,7 +231,7 @@ impl Writer {
         for mut item in sequence.items() {
             let mut content = Vec::new();
             if sequence.encoding() != self.encoding {
-                // A sequence with the VR UN has implicit items.
+                // The items of a sequence with the VR UN are encoded in implicit VR.
                 let to = Some(self.encoding).filter(|to| !to.is_big_endian)?;
                 recode::items(&mut content, item, to, depth)?;
             } else if item.clone().any(|one| one.tag == tags::SPECIFIC_CHARACTER_SET) {

@@ -34,7 +34,7 @@ impl Query {
         known.into_iter().all(|(tag, requested, held)| self.key_matches(tag, requested, Some(held)))
     }
 
-    /// Returns whether any key restricts the given level.
+    /// Returns whether the query filters on any attribute of the given level.
     #[must_use]
     pub fn narrows(&self, level: Level) -> bool {
         self.keys

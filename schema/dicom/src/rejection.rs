@@ -54,8 +54,8 @@ pub struct RejectionNote {
 }
 
 impl RejectionNote {
-    /// Reads all references of a note: those in its evidence, and any that appear only in its
-    /// content.
+    /// Reads all references of a note: those in its Current Requested Procedure Evidence Sequence,
+    /// and any that appear only in its Content Sequence.
     ///
     /// # Errors
     /// Fails if the note is truncated, references nothing, or has a reference that is not a valid

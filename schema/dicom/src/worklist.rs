@@ -59,7 +59,7 @@ const MODALITY_KEYWORDS: [(&str, &str); 22] = [
 /// The maximum length of a Short String (SH) value.
 const SHORT_LENGTH_MAX: usize = 16;
 
-/// The inputs of a worklist step.
+/// The FHIR resources and the time zone from which a Scheduled Procedure Step is built.
 #[derive(Clone, Copy)]
 pub struct Ordered<'a> {
     /// The ServiceRequest.
@@ -135,14 +135,14 @@ pub fn worklist_step(ordered: &Ordered<'_>) -> Option<Attributes> {
     Some(step)
 }
 
-/// Returns whether a step of the order is in progress.
+/// Returns whether a performed procedure step (MPPS) of the order is in progress.
 pub(crate) fn has_step_in_progress(order: &Value) -> bool {
     let extensions = order["extension"].as_array();
     extensions.into_iter().flatten().any(|one| one["url"] == STEP_IN_PROGRESS_URL)
 }
 
-/// Returns whether a modality's item refers to this order, by the study UID from the worklist or by
-/// the order number.
+/// Returns whether an item of an MPPS Scheduled Step Attributes Sequence refers to this order, by
+/// the study UID from the worklist or by the order number.
 pub(crate) fn is_step_of(order: &Value, item: &Attributes) -> bool {
     let number = order_number(order);
     let names = [tags::ACCESSION_NUMBER, tags::REQUESTED_PROCEDURE_ID];

@@ -1,9 +1,9 @@
 //! Abstractions of the environment: traits for the clock, randomness, threads, files and the
 //! network. The crate also provides request tracing, adjustable limits, and the assertion macros
-//! (`always!`, `sometimes!`) shared by production, simulation and chaos tests. It is at level 0:
-//! any crate may depend on it, and it depends on no other workspace crate. The `real` feature
-//! provides the real implementations, `fake` provides the fakes and `squeeze` enables reduced
-//! limits.
+//! (`always!`, `sometimes!`) shared by production, simulation and chaos tests. It is the lowest
+//! layer of the workspace: any crate may depend on it, and it depends on no other workspace crate.
+//! The `real` feature provides the real implementations, `fake` provides the fakes and `squeeze`
+//! enables reduced limits.
 
 pub mod clock;
 pub mod disk;

@@ -46,8 +46,8 @@ pub trait Stream: Duplex {
     /// Splits the stream into halves for two tasks on the same executor.
     fn split(self: Box<Self>) -> (BoxedReader, BoxedWriter);
 
-    /// Corks the stream, if supported, so that further writes are sent together with the end of the
-    /// stream. This is only a hint: without it, the end follows shortly afterwards.
+    /// Corks the stream (`TCP_CORK`), if supported, so that further writes are sent together with
+    /// the end of the stream. This is only a hint: without it, the end follows shortly afterwards.
     fn hold_back(&self) {}
 
     /// Detaches the connection from its executor so that it can move to another thread's executor.

@@ -201,7 +201,8 @@ impl BundlePlan {
         let list = root.child("entry");
         let place = list.item(index);
         let body = value.as_object_mut().and_then(|map| map.shift_remove("resource"));
-        // Without its resource, the entry may appear empty. Invariant bdl-5 is checked below.
+        // The resource was removed above, so an entry with no other content is now empty and is not
+        // validated. Other entries get a stub resource to satisfy invariant bdl-5.
         let empty = value.as_object().is_none_or(serde_json::Map::is_empty);
         if !(empty && body.is_some()) {
             let rest = match &body {

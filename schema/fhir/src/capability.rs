@@ -1,4 +1,4 @@
-//! The base CapabilityStatement: the resource types and the interactions that the Bundle plan
+//! The base CapabilityStatement: the resource types and the interactions that `BundlePlan`
 //! supports. The server adds its other capabilities.
 
 use schema_types::time::Timestamp;

@@ -94,8 +94,8 @@ pub struct FhirFacts {
     pub encounter: Option<EncounterFacts>,
     /// The records that a Patient replaces or is replaced by.
     pub links: Vec<PatientLink>,
-    /// The access restrictions on the record; `None` for a consent that exceeds the limit on rules
-    /// or names.
+    /// The resource's security labels and consent rules; `None` for a Consent that has too many
+    /// provisions, or too many actors or codes in one provision.
     pub marks: Option<AccessMarks>,
     /// The patient's home monitoring plan; `None` if it exceeds the limit.
     pub monitoring: Option<MonitoringPlan>,

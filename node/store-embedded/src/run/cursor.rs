@@ -115,8 +115,8 @@ impl<'a> RunCursor<'a> {
 
     fn load(&mut self, position: usize) -> Result<(), RunDamage> {
         self.left = 0..0;
-        // Cache the first block: most scans, such as for the latest log head or a timer, stay
-        // within it.
+        // Cache the first block: most scans, such as for the latest audit tree head or a timer,
+        // stay within it.
         self.block = match self.block.is_empty() {
             true => self.run.cached_block(position)?,
             false => self.run.payload(position)?,

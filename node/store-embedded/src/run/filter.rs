@@ -1,6 +1,6 @@
-//! A Bloom filter per run, which avoids disk reads for absent keys. All bits of a key are in one
-//! block, so a lookup costs one memory access. Runs in format version 1 spread the bits over the
-//! entire filter; that layout is read but no longer written.
+//! A Bloom filter per run (SSTable), which avoids disk reads for absent keys. All bits of a key are
+//! in one block, so a lookup costs one memory access. Runs in format version 1 spread the bits over
+//! the entire filter; that layout is read but no longer written.
 
 use bytes::Bytes;
 

@@ -82,7 +82,8 @@ impl<'a> Merge<'a> {
         if self.heap.is_empty() { Ok(()) } else { self.step(0) }
     }
 
-    /// Returns the heap position of the source that is second in order.
+    /// Returns the heap position of the root's smaller child, which is the source whose entry
+    /// follows the current one.
     fn second(&self) -> Option<usize> {
         match self.heap.len() {
             0 | 1 => None,

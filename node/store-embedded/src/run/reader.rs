@@ -1,6 +1,6 @@
-//! Reads a run, by key or as a scan in either direction. The index and filter stay in memory, along
-//! with a few blocks recently used for key lookups or the start of scans. Other blocks are read and
-//! verified on each access, relying on the OS page cache.
+//! Reads a run (SSTable), by key or as a scan in either direction. The block index and Bloom filter
+//! stay in memory, along with a few blocks recently used for key lookups or the start of scans.
+//! Other blocks are read and verified on each access, relying on the OS page cache.
 
 use std::cmp::Ordering;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Writes a run: blocks in key order, then the index, filter and trailer, followed by a sync. The
-//! file only becomes part of the store when the manifest lists it.
+//! Writes a run (SSTable): blocks in key order, then the block index, Bloom filter and trailer,
+//! followed by a sync. The file only becomes part of the store when the manifest lists it.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -36,7 +36,8 @@ pub struct Follower {
 
 impl Follower {
     /// Resumes the archive in a folder, or starts one at the oldest record that the store still
-    /// has. The archive can be replayed onto any copy made after the first poll.
+    /// has. The archive can be replayed onto any base backup taken after the first call of
+    /// `archive_new_records`.
     ///
     /// # Errors
     /// Returns [`OpenError`] if there is no store, the archive belongs to another store, or another

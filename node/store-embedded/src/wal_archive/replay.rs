@@ -22,9 +22,9 @@ use crate::store::{EmbeddedStore, Environment, Execution, Options, open_runs};
 pub struct ReplaySummary {
     /// The number of records that changed the backup.
     pub records: u64,
-    /// When the last applied record was observed.
+    /// When the archiver read the last applied record from the store's log.
     pub last_unix_micros: Option<i64>,
-    /// When the first record that was not applied was observed.
+    /// When the archiver read the first record that was not applied.
     pub next_unix_micros: Option<i64>,
     /// The archive contains everything that was durable before this time.
     pub reached_unix_micros: i64,
@@ -128,9 +128,9 @@ struct Frames<'a> {
     disk: &'a dyn Disk,
     sequel: &'a Path,
     reached: ArchiveProgress,
-    /// The open part and its valid length.
+    /// The open archive file and its valid length.
     part: Option<(Arc<dyn DiskFile>, u64)>,
-    /// The part number and offset of the next frame.
+    /// The archive file number and offset of the next frame.
     next: (u64, u64),
 }
 

@@ -1,4 +1,5 @@
-//! The conformance suite over every combination of disk and execution.
+//! Runs the store conformance suite on every combination of disk implementation and `Execution`
+//! mode.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -130,7 +130,8 @@ fn a_killed_process_loses_nothing_acknowledged() {
         for number in 0..10 {
             set(&store, &format!("k/{life}/{number}"), "v").unwrap();
         }
-        // A killed process leaves its files as they are, without an end mark.
+        // A killed process leaves its files as they are, without the log record that marks a clean
+        // shutdown.
         let copy = disk.fork(life);
         let recovered = open(&copy, Execution::Inline).unwrap();
         for number in 0..10 {

@@ -151,7 +151,7 @@ fn a_full_disk_still_accepts_audit_records_of_reads_aud_1() {
     let [read, written] = both.map(block_on);
     assert!(read.is_ok(), "{read:?}");
     assert_eq!(written, Err(CommitError::NoSpace), "no space is reserved for this");
-    // The reserve also runs out, and that is reported.
+    // The log space reserved for audit records eventually runs out too, and commits then fail.
     let taken = (1..10_000).take_while(|index| block_on(store.commit(record(*index))).is_ok());
     assert!((3..9_999).contains(&taken.count()));
     assert_eq!(block_on(store.commit(record(10_000))), Err(CommitError::NoSpace));

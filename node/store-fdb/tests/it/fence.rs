@@ -89,9 +89,11 @@ async fn own_1_a_zombie_with_a_fresh_read_version_fails_the_comparison() {
     successor.claim().await;
     // With a read version from before the takeover, the conflict range rejects the commit.
     assert_eq!(zombie.store.commit(stale.clone()).await, Err(CommitError::Conflict));
-    // With a fresh read version, the comparison rejects it.
+    // With a fresh read version, the former owner sees that the owner row has changed and builds no
+    // batch.
     assert!(zombie.batch().await.is_none());
-    // The conflict range alone would not reject it, which is why the comparison is needed.
+    // The conflict range alone would not reject a commit with a fresh read version, which is why
+    // the owner row must also be compared.
     let read_version = zombie.store.begin().await.unwrap().version();
     let fresh = CommitRequest { read_version, lane: None, ..stale };
     assert!(zombie.store.commit(fresh).await.is_ok());

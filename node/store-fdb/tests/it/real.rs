@@ -109,7 +109,8 @@ async fn own_1_two_owners_over_a_real_cluster() {
     successor.commit(set("own", "successor")).await.unwrap();
     let refused = zombie.commit(set_after_read(stale.version(), "own", "x")).await;
     assert_eq!(refused, Err(CommitError::Conflict));
-    // A fresh read version sees the successor, so the comparison fails.
+    // With a fresh read version, the former owner sees its successor in the owner row, so its
+    // ownership check fails.
     assert_eq!(get(&*zombie, "own").await.as_deref(), Some(b"successor".as_ref()));
     zombie.close().await;
 }

@@ -38,13 +38,13 @@ pub(crate) fn set(key: &str, value: &str) -> CommitRequest {
     CommitRequest { mutations, ..CommitRequest::default() }
 }
 
-/// A write that counts how often it took effect.
+/// Builds a commit that increments `key`, so the value shows how often the commit took effect.
 pub(crate) fn count(key: &str, lane: Option<CommitLane>) -> CommitRequest {
     let mutations = vec![Mutation::Add { key: Bytes::from(key.to_owned()), delta: 1 }];
     CommitRequest { mutations, lane, ..CommitRequest::default() }
 }
 
-/// A write that depends on a key.
+/// Builds a commit that sets a key, and conflicts if `read` has changed since `read_version`.
 pub(crate) fn set_after_read(read_version: u64, read: &str, key: &str) -> CommitRequest {
     let read_conflicts = vec![KeyRange::single(read.as_bytes())];
     CommitRequest { read_version, read_conflicts, ..set(key, "written") }

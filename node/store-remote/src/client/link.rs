@@ -1,5 +1,5 @@
-//! The client's connection lifecycle: connect, exchange greetings, run until the connection is
-//! lost, and reconnect.
+//! The client's connection lifecycle: connect, exchange greetings (the protocol handshake), run
+//! until the connection is lost, and reconnect.
 
 use std::sync::Arc;
 use std::time::Duration;

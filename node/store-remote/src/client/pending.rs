@@ -30,7 +30,7 @@ pub(crate) struct PendingRead<T> {
 
 /// A request awaiting its reply.
 pub(crate) enum PendingRequest {
-    /// Calls that share one snapshot.
+    /// The callers of `begin` that will all receive the snapshot opened by this request.
     Begin(Vec<oneshot::Sender<ReadResponse<Arc<RemoteSnapshot>>>>),
     Get(PendingRead<Option<Bytes>>),
     Range(PendingRead<RangePage>),

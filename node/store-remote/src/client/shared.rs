@@ -1,6 +1,7 @@
 //! The state shared by a client's calls and connections: requests in flight, buffered outgoing
-//! bytes, and lanes. A single lock protects it, so that call order matches wire order and a lost
-//! connection fails all requests in flight atomically.
+//! bytes, and lanes (ordered commit sequences, see `CommitLane`). A single lock protects this
+//! state, so that call order matches wire order and a lost connection fails all requests in flight
+//! atomically.
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -15,7 +15,7 @@ pub(crate) type SessionNumber = u64;
 
 #[derive(Debug, Default)]
 struct GateState {
-    /// The values from the latest greeting.
+    /// The incarnation, process instance and connection number from the client's latest `Hello`.
     incarnation: u64,
     instance: u64,
     connection: u64,
@@ -67,7 +67,8 @@ impl ClientGate {
     }
 
     /// Submits a commit to the store unless the session has been superseded. The check and the
-    /// submission are atomic, so no commit of a session can follow its successor's greeting.
+    /// submission are atomic, so an old session cannot submit a commit after a newer session has
+    /// taken over.
     pub(crate) fn submit<T>(
         &self,
         session: SessionNumber,

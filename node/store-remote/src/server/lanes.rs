@@ -1,6 +1,9 @@
 //! Maps session lanes to lanes of the served store. Clients choose lane ids freely. Each (session,
 //! lane) pair gets an exclusive store lane, which is returned to the pool with a higher generation
 //! when the session ends.
+//!
+//! A lane is a sequence of commits that take effect in order. After one fails, the rest are
+//! rejected until the caller increases the lane's generation (see `CommitLane`).
 
 use std::collections::BTreeMap;
 

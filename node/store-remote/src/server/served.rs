@@ -1,5 +1,5 @@
 //! The served store, with the state that must outlive a listener: the known clients and the store
-//! lanes in use.
+//! lanes (ordered commit sequences, see `CommitLane`) in use.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -119,7 +119,8 @@ async fn commits_in_flight_are_bounded_over_all_sessions_lim_1() {
     world.gate.until_waiting(1).await;
     let refused = second.commit(CommitRequest { lane: lane(1, 1), ..large() }).await;
     assert!(matches!(refused, Err(CommitError::Overloaded { .. })), "{refused:?}");
-    // A rejection by the server ends the generation like any other failure.
+    // After a rejection by the server, as after any other failure, later commits of the same lane
+    // generation are rejected too.
     assert_eq!(second.commit(count("k", lane(1, 1))).await, Err(CommitError::Abandoned));
     assert_eq!(server.stats().overloaded, 1);
     world.gate.open();

@@ -1,5 +1,6 @@
-//! Tests of the remote store: the store conformance suite, broken connections, zombies, misbehaving
-//! peers and limits. They use an in-memory network; the conformance suite also runs over TCP.
+//! Tests of the remote store: the store conformance suite, broken connections, superseded client
+//! processes, misbehaving peers and limits. They use an in-memory network; the conformance suite
+//! also runs over TCP.
 
 #![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 

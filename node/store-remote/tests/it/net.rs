@@ -1,5 +1,6 @@
-//! An in-memory network. Streams connect clients to the listening server through a wire that can be
-//! cut, stalled, made to discard data, or cut after a number of bytes.
+//! An in-memory network. Streams connect clients to the listening server through a `Wire`, a
+//! fault-injecting proxy that can be cut, stalled, made to discard data, or cut after a number of
+//! bytes.
 
 use std::io;
 use std::sync::{Arc, Mutex};

@@ -73,14 +73,14 @@ pub(crate) fn set(key: &str, value: &str) -> CommitRequest {
     CommitRequest { mutations, ..CommitRequest::default() }
 }
 
-/// A write that counts how often it took effect.
+/// Builds a commit that increments `key`, so the value shows how often the commit took effect.
 pub(crate) fn count(key: &str, lane: Option<CommitLane>) -> CommitRequest {
     let key = Bytes::copy_from_slice(key.as_bytes());
     let mutations = vec![Mutation::Add { key, delta: 1 }];
     CommitRequest { mutations, lane, ..CommitRequest::default() }
 }
 
-/// A write that depends on a key.
+/// Builds a commit that sets a key, and conflicts if `read` has changed since `read_version`.
 pub(crate) fn set_after_read(read_version: u64, read: &str, key: &str) -> CommitRequest {
     let read_conflicts = vec![KeyRange::single(read.as_bytes())];
     CommitRequest { read_version, read_conflicts, ..set(key, "written") }
@@ -95,7 +95,7 @@ pub(crate) fn number(value: i64) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(&value.to_le_bytes()))
 }
 
-/// A commit held at the gate.
+/// A commit that `GatedStore` is delaying.
 struct Waiting {
     request: CommitRequest,
     reply: oneshot::Sender<Result<Committed, CommitError>>,

@@ -22,7 +22,8 @@ const MANY: &str = "*";
 /// The patients that contribute to a group.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Keys {
-    /// Whether the group shows only statistics, so that a large one needs no list.
+    /// Whether the query returns only statistics for the group. If so, the list is replaced by
+    /// `MANY` once the group has `PEOPLE_PER_GROUP_MIN` patients.
     is_statistic: bool,
     count: u64,
     list: String,

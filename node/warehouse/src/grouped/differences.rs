@@ -2,9 +2,10 @@
 //! differs from one that the caller already has by the values of too few people, because the
 //! difference would reveal those values.
 //!
-//! Each statistic gets sketches of its input. A person belongs to one bucket in each half of the
-//! sketch, and a bucket is the sum of the hashes of its people's values. Two inputs that differ in
-//! `n` people therefore differ in at most `n` buckets of each half.
+//! The input rows of each statistic are summarised in sketches: fixed-size arrays of hash buckets.
+//! A person belongs to one bucket in each half of the sketch, and a bucket is the sum of the hashes
+//! of its people's values. Two inputs that differ in `n` people therefore differ in at most `n`
+//! buckets of each half.
 //!
 //! One sketch hashes each value. The other is linear in the values, so it does not change when a
 //! subquery adds up the values of each person first.
@@ -92,7 +93,8 @@ impl Sketch {
     }
 }
 
-/// The input of a statistic.
+/// The two sketches of a statistic's input rows: one of hashed values, and one linear in the
+/// values.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Input {
     values: Sketch,

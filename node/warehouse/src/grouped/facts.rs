@@ -1,4 +1,5 @@
-//! Privacy facts about the columns of a subplan, and how expressions propagate them.
+//! Tracks the privacy properties (`Facts`) of each column of a subplan, such as whether it
+//! identifies a person, and propagates them through expressions.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
@@ -14,14 +15,14 @@ use node_lake::shape::CONTEXT_KEYS;
 /// The privacy facts of a column.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Facts {
-    /// Whether it identifies a person or something that belongs to a person.
+    /// Whether the column is an identifier of a person or of a person's data, such as an encounter.
     pub(super) is_key: bool,
     /// Whether rows with the same value belong to the same person.
     pub(super) is_of_one: bool,
-    /// Whether it identifies the person that the row is about.
+    /// Whether the column identifies the person that the row is about.
     pub(super) is_person: bool,
-    /// Whether it is a measured value or a sum of such values, as opposed to an expression that
-    /// could isolate one person.
+    /// Whether the column is a stored non-key value or a linear combination of such values. Other
+    /// expressions, such as `CASE`, could isolate one person's value within an aggregate.
     pub(super) is_plain: bool,
 }
 
@@ -101,8 +102,8 @@ impl Part {
         }
     }
 
-    /// Returns whether the expression is a measured value or a sum of such values, so that it
-    /// cannot isolate one person's contribution.
+    /// Returns whether the expression is a stored non-key value or a linear combination of such
+    /// values, so that it cannot isolate one person's contribution.
     pub(super) fn is_plain(&self, expression: &Expr) -> bool {
         match expression {
             Expr::Column(column) => self.fact(column).is_plain,

@@ -19,7 +19,8 @@ use crate::fold;
 
 /// Counting functions, which may take any argument.
 pub(crate) const COUNTS: &[&str] = &["count", "approx_distinct"];
-/// Functions whose result reveals no single value.
+/// Aggregate functions that combine the values of a group instead of exposing an individual's
+/// value.
 pub(crate) const MIXES: &[&str] = &[
     "sum",
     "avg",
@@ -125,7 +126,7 @@ fn call(value: &Expr) -> Result<AggregateFunction> {
 
 /// Returns the expressions that decide whether an aggregate value may be returned: the number of
 /// people who contribute to it, the number of people in the group who do not, and a sketch of each
-/// column that it aggregates.
+/// aggregated column, which is used to detect differencing attacks (see `differences`).
 fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     let call = call(value)?;
     let (name, given) = (call.func.name(), &call.params);

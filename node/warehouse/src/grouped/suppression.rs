@@ -15,7 +15,8 @@ use super::differences::{History, Input, Sketch};
 
 /// A predicate that decides whether a group may be returned. The first argument is the number of
 /// people in the group, which must reach the minimum. Other counts must reach the minimum or be 0,
-/// and the sketches must pass the differencing check in `History::admit`.
+/// and the sketches (hashed summaries of each statistic's input) must pass the differencing check
+/// in `History::admit`.
 #[derive(Debug)]
 pub(super) struct EnoughPeople {
     people_min: i64,

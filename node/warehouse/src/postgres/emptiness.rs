@@ -94,7 +94,8 @@ fn is_empty(query: &Query, probe: &mut Probe<'_>) -> bool {
     is_empty_body(&query.body, &mut |table, conditions| resolve(&defined, table, conditions))
 }
 
-/// Visits every branch, so that [`prove`] collects all probes.
+/// Returns whether a query body is provably empty. Both sides of a set operation are always
+/// visited, so that [`prove`] learns of every table that it needs to check.
 fn is_empty_body(body: &SetExpr, probe: &mut Probe<'_>) -> bool {
     match body {
         SetExpr::Query(query) => is_empty(query, probe),
@@ -123,7 +124,7 @@ fn has_total_row(select: &Select) -> bool {
     select.having.is_some() || select.projection.visit(&mut OwnAggregate { depth: 0 }).is_break()
 }
 
-/// Stops at an aggregate that is not inside a subquery.
+/// A syntax tree visitor that stops at the first aggregate call outside a subquery.
 struct OwnAggregate {
     depth: usize,
 }

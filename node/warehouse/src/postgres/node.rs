@@ -66,7 +66,8 @@ impl NodeResult {
         Ok(self)
     }
 
-    /// Returns warnings about omissions that neither a retry nor a different query can avoid.
+    /// Returns warnings about rows missing from the lake and about suppressed small groups. They
+    /// are not errors, because neither a retry nor a different query can avoid them.
     pub(super) fn warnings(&self) -> Vec<String> {
         let tables = self.incomplete_tables.iter();
         let missing = tables.map(|table| format!("rows are missing from {table}: see lake_error"));

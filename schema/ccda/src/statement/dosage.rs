@@ -26,8 +26,8 @@ pub(crate) fn times(element: &Element) -> Times<'_> {
     }
     let is_often = |time: &&Element| {
         let kind = time.attribute("type").unwrap_or_default();
-        // Some senders label a single point in time with a periodic type, so an element with a
-        // `value` is not treated as a frequency on that basis.
+        // Some senders give a single point in time the type `PIVL_TS` or `EIVL_TS`, so the type
+        // indicates a frequency only if there is no `value` attribute.
         let is_repeated = kind.ends_with("PIVL_TS") || kind.ends_with("EIVL_TS");
         is_repeated && time.attribute("value").is_none()
             || time.child("period").or_else(|| time.child("event")).is_some()

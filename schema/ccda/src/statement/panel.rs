@@ -56,8 +56,8 @@ pub(crate) fn read<'a>(document: &mut Document<'a>, statement: Statement<'a>) ->
     built
 }
 
-/// Pairs each systolic pressure, keyed by its element serial, with the diastolic pressure of the
-/// same time.
+/// Pairs each systolic pressure, keyed by its element's index in document order, with the diastolic
+/// pressure of the same time.
 fn pressures(element: &Element) -> BTreeMap<u32, &Element> {
     let time = |part: &Element| {
         let time = part.child("effectiveTime");

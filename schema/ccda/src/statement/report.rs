@@ -40,7 +40,8 @@ pub(crate) fn add_reportability<'a>(
     vec![document.add(element, resource)]
 }
 
-/// Collects a reportability question, its answer and the nested reasons.
+/// Converts a reportability observation and its nested observations, such as the determination
+/// (`RR1`), reason (`RR2`) and rule (`RR3`), to extensions and components.
 fn collect_determinations(
     document: &Document<'_>,
     element: &Element,

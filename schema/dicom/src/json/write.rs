@@ -38,7 +38,8 @@ struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Updates the context from an element that affects the following ones.
+    /// Records Specific Character Set and Pixel Representation, which determine how later elements
+    /// are decoded.
     fn note(&mut self, element: &Element<'_>) {
         match element.tag {
             tags::SPECIFIC_CHARACTER_SET => {

@@ -26,8 +26,8 @@ pub enum Operation {
     Forward,
     /// An incoming call from another node.
     Serve,
-    /// The time from a command's decision until it is durable, which covers batching and the store
-    /// write.
+    /// The time from an entity's acceptance of a command until the result is durable, which covers
+    /// batching and the store write.
     Commit,
 }
 

@@ -77,7 +77,7 @@ pub struct SearchParameter {
     pub url: &'static str,
 }
 
-/// A two-level map, keyed by type or compartment name and then by a second name.
+/// A two-level map: by resource type and parameter code, or by compartment and resource type.
 type ByNames<T> = BTreeMap<&'static str, BTreeMap<&'static str, T>>;
 
 struct Tables {

@@ -26,7 +26,7 @@ impl Shape {
         Self { types: Some(vec![Type::System(system)]), has_order: true }
     }
 
-    /// Returns the union of two shapes.
+    /// Returns the static type of a collection that may contain the items of either operand.
     fn or(self, other: Self) -> Self {
         let types = self.types.zip(other.types).map(|(mut types, more)| {
             types.extend(more);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::definitions::{Element, TypeDefinition, TypeKind, resource_types, type_definition};
 
-/// A type with its members.
+/// A FHIR type with its elements.
 pub(super) struct Model {
     pub(super) definition: &'static TypeDefinition,
     pub(super) members: Vec<Member>,
@@ -16,7 +16,8 @@ pub(super) struct Model {
     pub(super) system: System,
     /// The result of `type()` for this type.
     pub(super) reflection: Value,
-    /// The index of the `Member` and of its `Form`, by JSON property name.
+    /// Maps a JSON property name to its element's index in `members` and its own index in that
+    /// element's `forms`.
     by_name: BTreeMap<Box<str>, (usize, usize)>,
 }
 
@@ -65,7 +66,7 @@ pub(super) fn reflection(system: System) -> Option<&'static Value> {
     all.iter().find(|(known, _)| *known == system).map(|(_, value)| value)
 }
 
-/// An element as it is addressed in a path.
+/// An element, such as `value[x]`, with the JSON properties that can represent it.
 pub(super) struct Member {
     pub(super) element: &'static Element,
     pub(super) forms: Vec<Form>,
@@ -90,7 +91,7 @@ impl Model {
         self.members.iter().find(|member| member.element.name == name)
     }
 
-    /// Looks up a `Form` by JSON property name.
+    /// Looks up a JSON property of this type by name, such as `valueQuantity`.
     pub(super) fn form(&self, name: &str) -> Option<&Form> {
         let (member, form) = self.by_name.get(name)?;
         self.members.get(*member)?.forms.get(*form)

@@ -21,7 +21,7 @@ struct PatchValue {
 pub(super) struct Slot {
     /// The JSON property name.
     name: String,
-    /// The property names of all variants of the element.
+    /// Every JSON property name that the element can have: one per type for a choice element.
     all: Vec<String>,
     pub(super) is_many: bool,
     fresh: PatchValue,
@@ -38,7 +38,8 @@ fn capitalised(name: &str) -> String {
     first.into_iter().chain(letters).collect()
 }
 
-/// Parses the value of a part: a `valueX`, a resource, or nested parts for its elements.
+/// Parses the value of a `Parameters.parameter.part`: a `valueX`, a resource, or nested parts for
+/// its elements.
 fn read(part: &Value, of: &str) -> Result<PatchValue, PatchFault> {
     let Value::Object(members) = part else { return Err(MISSING) };
     if let Some(resource) = members.get("resource") {

@@ -339,7 +339,7 @@ impl Query {
 
 impl SearchProblem {
     /// Returns whether lenient handling ignores the parameter because it is unknown, unsupported or
-    /// empty. The standard does not allow a named query to be ignored.
+    /// empty. The standard does not allow a named query (`_query`) to be ignored.
     fn can_be_ignored(&self, value: &str) -> bool {
         let is_foreign = matches!(self.kind, ProblemKind::Unknown | ProblemKind::NotSupported);
         value.is_empty() || is_foreign && self.parameter != "_query"

@@ -159,8 +159,8 @@ impl Arguments {
         Ok(resource)
     }
 
-    /// Returns a coding, given either as the complete parameter `whole` or as the bare parameter
-    /// `code`.
+    /// Returns the `Coding` in the parameter named by `whole`, or builds one from the bare code in
+    /// the parameter named by `code`. Fails if both are present.
     pub(super) fn coding(
         &self,
         whole: &str,

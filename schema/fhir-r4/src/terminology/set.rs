@@ -74,7 +74,8 @@ pub(super) enum Source<'a> {
     Missing,
 }
 
-/// The selection of codes from a system.
+/// The codes that an `include` or `exclude` selects from its system: all, a list, or those that
+/// match filters.
 pub(super) enum Codes<'a> {
     All,
     Listed(List<'a>),

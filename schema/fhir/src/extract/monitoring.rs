@@ -216,8 +216,8 @@ fn measure_from_text(words: &str) -> Option<Measure> {
     Some(by_convention)
 }
 
-/// Maps a questionnaire panel that Medulla scores to the code of its score, which is the expected
-/// result.
+/// Maps the LOINC code of a questionnaire panel (PHQ-9, GAD-7, PHQ-2) to that of its total score,
+/// which is the result that monitoring expects.
 fn score_of_panel(code: &str) -> &str {
     match code {
         "44249-1" => "44261-6",

@@ -13,7 +13,8 @@ use crate::reference::Reference;
 
 /// The maximum number of provisions in one consent (LIM-1). Beyond it, the entire record is denied.
 pub const PROVISIONS_MAX: usize = 64;
-/// The maximum number of names in one list of a provision (LIM-1).
+/// The maximum number of actors, purposes, security labels or resource types in one provision
+/// (LIM-1).
 pub const NAMES_MAX: usize = 64;
 /// The maximum nesting depth of provisions (LIM-1).
 const DEPTH_MAX: usize = 6;
@@ -55,7 +56,7 @@ const SOURCES: [&str; 16] = [
 ];
 
 /// Extracts the security labels and consent rules of a resource. Returns `None` for a consent that
-/// exceeds the limit on provisions or names.
+/// exceeds `PROVISIONS_MAX`, `NAMES_MAX` or `DEPTH_MAX`.
 #[must_use]
 pub fn access_marks(value: &Value) -> Option<AccessMarks> {
     let labels = security_labels(value);
@@ -241,8 +242,8 @@ fn has_role(actor: &Value, roles: &[&str]) -> bool {
     names.any(|name| roles.iter().any(|role| name.eq_ignore_ascii_case(role)))
 }
 
-/// Returns the names of the actors that a provision permits or denies access, or `None` if there
-/// are too many.
+/// Returns the identifiers of the actors to whom a provision permits or denies access, or `None` if
+/// there are too many.
 fn recipients(actors: &[Value]) -> Option<Vec<String>> {
     let receives = |actor: &&Value| !has_role(actor, &CUSTODIANS) && !has_role(actor, &SOURCES);
     let references = actors.iter().filter(receives).filter_map(|actor| actor.get("reference"));

@@ -59,7 +59,8 @@ pub(super) fn times(timing: &Value, received_at: Timestamp) -> Option<Vec<Times>
     Some(times.into_iter().collect())
 }
 
-/// Builds one schedule for all instants, and a separate schedule for each date without a time.
+/// Converts `Timing.event`: builds one schedule for all events that have a time of day, and a
+/// one-day schedule for each event that is only a date.
 fn of_events(events: &[Value]) -> Vec<Times> {
     let stated = events.iter().filter_map(|event| parse_date_time(event.as_str()?));
     let (days, instants): (Vec<_>, Vec<_>) =
