@@ -24,7 +24,8 @@ pub enum DifferenceKind {
     /// Index rows are encrypted with the key of a patient other than the subject of the
     /// ImagingStudy.
     Misfiled,
-    /// A stored rejection note has not taken effect, for example one from an earlier release.
+    /// A stored IHE IOCM rejection note, which withdraws instances, has not taken effect, for
+    /// example because an earlier release stored it.
     RejectionNotApplied,
 }
 
@@ -131,7 +132,7 @@ impl Archive {
                 .open(record, 0..record.length)
                 .await
                 .map_err(|error| object_api_error(&error))?;
-            // A note that would be quarantined today is reported as not repaired.
+            // A rejection note that fails today's content checks is reported as not repaired.
             if let Ok(StoredFile { rejection: Some(note), .. }) = StoredFile::read(&file) {
                 match self.check_note(&internal_caller(), &study, &at.instance, &note).await {
                     Err(error) if error.concerns_content() => {}
@@ -152,7 +153,7 @@ impl Archive {
         }))
     }
 
-    /// Compares a study with its resource, in one snapshot.
+    /// Compares a study's index rows with its ImagingStudy resource, in one snapshot.
     async fn study_difference(
         &self,
         uid: &str,

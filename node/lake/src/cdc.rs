@@ -1,6 +1,6 @@
 //! Change data capture (CDC): writes committed changes to the lake, regardless of the interface
 //! that received them. The audit log lists every entity that a commit touched and the number of
-//! events, and the journal contains the events.
+//! events that it wrote, and the journal contains the events.
 
 mod access;
 mod alerts;

@@ -130,8 +130,8 @@ fn erase(
         if !status.is_partial && snapshots.state().batch() == Some(plan.number) {
             snapshots.shape = tables::lake_snapshot();
             let mut rows = snapshot_rows(tables.iter(), &plan, now);
-            // Negate the keys, so that these rows are added to the batch's snapshot rows instead of
-            // replacing them. Readers use the later version of each table.
+            // Negate the row keys, so that these `lake_snapshot` rows are added to those of the
+            // last batch instead of replacing them. Readers use the later version of each table.
             rows.iter_mut().for_each(|row| row.key = -row.key);
             snapshots.amend(TableChange { rows, ..TableChange::default() }, at)?;
         }

@@ -74,8 +74,8 @@ pub(crate) fn snapshot_rows<'a>(
 }
 
 impl Lake {
-    /// Opens a lake, or creates it. A lake whose position is not valid for all of its tables is
-    /// reset, so that it is rebuilt from the journals.
+    /// Opens a lake, or creates it. If the saved audit log position does not apply to every table,
+    /// the lake is reset and rebuilt from the journals.
     ///
     /// # Errors
     /// Returns [`LakeError`] if a table or the position cannot be read or written.
@@ -205,7 +205,7 @@ impl Lake {
         !self.snapshots.state().files.is_empty()
     }
 
-    /// Writes corrected rows as a batch that covers no audit records.
+    /// Writes corrected rows as an extra batch that does not advance the audit log position.
     pub(crate) fn amend(
         &mut self,
         changes: BTreeMap<String, TableChange>,

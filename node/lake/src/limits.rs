@@ -58,11 +58,11 @@ pub const REFRESH_REQUESTS_MAX: usize = 64;
 pub const MESSAGES_CACHED_MAX: usize = 200_000;
 /// Maximum number of records of one person that are followed through merges.
 pub const MERGED_RECORDS_MAX: usize = 100;
-/// Maximum number of entities that reconciliation lists in memory at a time. A partition is never
-/// split, so a single large partition can exceed this limit.
+/// Maximum number of entities that reconciliation lists in memory at a time. A hash partition of
+/// entities is never split, so a single large partition can exceed this limit.
 pub const RECONCILE_ENTITIES_MAX: usize = 200_000;
-/// Maximum number of journal events that one pass of reconciliation compares. A partition is never
-/// split, so a single large partition can exceed this limit.
+/// Maximum number of journal events that one pass of reconciliation compares. A hash partition of
+/// entities is never split, so a single large partition can exceed this limit.
 pub const RECONCILE_EVENTS_MAX: u64 = 1_000_000;
 /// Journal events of one entity that reconciliation turns into rows at a time.
 pub const RECONCILE_CHUNK_EVENTS: u64 = 10_000;

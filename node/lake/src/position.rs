@@ -30,7 +30,7 @@ pub(crate) enum Phase {
     Loading,
 }
 
-/// The members of the file other than those of the [`Plan`].
+/// The fields of `about/harvest.json` other than those of the [`Plan`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Status {

@@ -13,7 +13,9 @@ const SECRET: &str = "lake";
 /// The length of a pseudonymous key in bytes, before hex encoding.
 const PSEUDONYM_BYTES: usize = 12;
 
-/// The leading bits of a row key that identify the partition of the row's owner.
+/// The number of leading bits of a row key that contain the hash partition of the entity that the
+/// row comes from. Reconciliation uses these partitions; they are unrelated to a table's date
+/// partitions.
 const PARTITION_BITS: u32 = 10;
 /// The number of partitions.
 pub(crate) const PARTITIONS: u16 = 1 << PARTITION_BITS;

@@ -16,7 +16,8 @@ use crate::tree::{Any, Cell, Row};
 pub(crate) struct Ranked {
     /// The sort key. It ends with the row's key, which makes it unique.
     pub(crate) rank: Vec<u8>,
-    /// The key of the live row. Empty for a group, unless it is grouped by the entity's key.
+    /// The store key of the entity's summary row. Empty for a group, unless the query groups by
+    /// entity key.
     pub(crate) row_key: Box<[u8]>,
     /// The patients that the row discloses.
     pub(crate) patients: Vec<PatientKey>,

@@ -29,7 +29,7 @@ use crate::tree::{Cell, QueryTime, Row};
 /// Permits that limit the number of concurrent queries in this process (LIM-1).
 static QUERY_PERMITS: Semaphore = Semaphore::const_new(QUERIES_IN_FLIGHT_MAX);
 
-/// Whether a backfill of live rows is running.
+/// Whether a backfill of live rows (the per-entity summary rows that queries scan) is running.
 static BACKFILL_RUNNING: AtomicBool = AtomicBool::new(false);
 
 /// Parses and runs a query. Text that cannot be parsed is audited as a rejected query.

@@ -10,7 +10,7 @@ use schema_types::ids::{EntityId, EntityKind, TenantId};
 use crate::error::QueryError;
 use crate::limits::FACILITIES_MAX;
 
-/// The key prefix of directories, which store resources that belong to no patient.
+/// The key prefix of directories: pseudo-facilities that store resources that belong to no patient.
 const DIRECTORY: &str = "directory.";
 /// The keys of the pseudo-facilities under which gateways audit accesses that concern no specific
 /// entity.

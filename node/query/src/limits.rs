@@ -30,8 +30,8 @@ pub const PATIENTS_AT_ONCE_MAX: usize = 64;
 pub const FACILITIES_MAX: usize = 1_000;
 /// The number of rows read before yielding to other tasks.
 pub const PAGE_ROWS: usize = 1_000;
-/// The number of pages that a query reads between yields grows by one each time it has run for this
-/// many more milliseconds.
+/// A query reads one more page between yields for each such interval that it has been running, in
+/// milliseconds.
 pub const EXTRA_PAGE_INTERVAL_MS: i64 = 250;
 /// The maximum number of key ranges that one scan reads concurrently.
 pub const PARTS_MAX: usize = 8;
@@ -43,7 +43,8 @@ pub const RETRY_AFTER_MS: u64 = 200;
 /// The maximum duration of a query, in milliseconds. It is shorter than the lifetime of a snapshot,
 /// so a result always comes from one version.
 pub const DEADLINE_MS: u64 = 4_500;
-/// The time that the first query waits for the backfill of live rows, in milliseconds.
+/// The time that the first query waits for the backfill of missing entity summary rows, in
+/// milliseconds.
 pub const FILL_WAIT_MS: u64 = 250;
 /// The maximum size of the query text in an audit record, in bytes.
 pub const AUDIT_TEXT_BYTES_MAX: usize = 1_024;

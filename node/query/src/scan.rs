@@ -1,5 +1,6 @@
-//! Scans the live rows of one entity kind at one version. The key space is split into ranges
-//! (parts) that are scanned concurrently. Dropping the future stops the parts at their next page.
+//! Scans the live rows (one summary row per entity) of one entity kind at one store version. The
+//! key space is split into ranges that are scanned concurrently. Dropping the future stops each
+//! range scan at its next page.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -221,7 +222,7 @@ fn pages_per_yield(waited_ms: i64) -> i64 {
     1 + waited_ms.max(0) / EXTRA_PAGE_INTERVAL_MS
 }
 
-/// Returns the number of scan parts, one per worker thread.
+/// Returns the number of key ranges to scan concurrently, one per worker thread.
 fn workers() -> usize {
     tokio::runtime::Handle::current().metrics().num_workers().clamp(1, PARTS_MAX)
 }
@@ -239,7 +240,7 @@ mod tests {
         let deadline_ms = i64::try_from(DEADLINE_MS).unwrap();
         let turns = (0..deadline_ms).step_by(usize::try_from(TURN_MS).unwrap());
         let pages: i64 = turns.map(pages_per_yield).sum();
-        // Two parts on two processors.
+        // The estimate below assumes that two key ranges are scanned in parallel on two CPUs.
         const { assert!(PARTS_MAX >= 2) };
         assert!(2 * pages * i64::try_from(PAGE_ROWS).unwrap() > 500_000, "{pages} pages");
         assert_eq!((pages_per_yield(-5), pages_per_yield(0), pages_per_yield(200)), (1, 1, 1));

@@ -25,12 +25,13 @@ pub(crate) enum Cell {
 /// The input on which an expression is evaluated.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Row<'a> {
-    /// The live row; absent for a group.
+    /// The entity's summary row; absent for a group.
     pub(crate) live: Option<LiveRow<'a>>,
-    /// The key of the live row.
+    /// The store key of the summary row.
     pub(crate) key: &'a [u8],
     pub(crate) keys: &'a RowKeys,
-    /// A text slot of the live row that is withheld and evaluates as missing.
+    /// The index of a text field of the summary row that is withheld from the caller and evaluates
+    /// as missing.
     pub(crate) withheld_slot: Option<u8>,
     /// The keys and aggregates of a group.
     pub(crate) cells: &'a [Cell],
@@ -41,7 +42,7 @@ pub(crate) struct Row<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueryTime {
     pub(crate) seconds: i64,
-    /// Packed date (UTC).
+    /// The UTC date, as encoded by `packed_date`.
     pub(crate) today: u32,
 }
 

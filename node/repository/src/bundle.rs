@@ -360,7 +360,8 @@ async fn store_transaction(
     }
 }
 
-/// An entry's expectation about the current version.
+/// An entry's precondition on the stored resource: it has the `If-Match` version or, for a create,
+/// does not exist yet.
 struct ExpectedVersion {
     index: usize,
     owner: EntityId,
@@ -387,7 +388,7 @@ impl ExpectedVersion {
     }
 }
 
-/// Returns an error for each entry whose expectation is not met.
+/// Returns an error for each entry whose `ExpectedVersion` precondition is not met.
 async fn conflicts(
     exchange: &Exchange,
     expected: Vec<ExpectedVersion>,

@@ -42,7 +42,8 @@ pub(crate) fn is_cohort(resource: &Value) -> bool {
 }
 
 /// Returns the entity that stores a linked resource while it does not belong to exactly one
-/// patient.
+/// patient: the device entity for a Device, and otherwise the directory entity of the resource
+/// type.
 pub(crate) fn home(gateway: &Gateway, key: &ResourceKey) -> EntityId {
     match key.resource_type.as_str() {
         DEVICE => gateway.device(&key.id),

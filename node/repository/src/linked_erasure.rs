@@ -28,7 +28,7 @@ pub struct Target {
     /// The type and id of the resource.
     pub key: ResourceKey,
     version: u64,
-    /// The names by which the version refers to the patient.
+    /// The references and identifiers by which the version refers to the patient.
     pub names: Names,
     /// Whether the version concerns only this patient.
     is_sole: bool,
@@ -78,8 +78,8 @@ pub async fn find(
     state: &State,
 ) -> Result<ExternalPatientData, ApiError> {
     Box::pin(index_references(gateway)).await?;
-    // First refile each Binary. A Binary whose document was moved to another record must follow it,
-    // so that it is not destroyed with this record.
+    // First move each Binary to its correct owner. A Binary whose document was moved to another
+    // record must follow it, so that it is not destroyed with this record.
     for key in state.resources.keys().filter(|key| key.resource_type == BINARY) {
         filing::file(gateway, &filing::node(), key).await?;
     }
@@ -166,7 +166,7 @@ pub async fn erase(
     }
     let mut before = rows::removal(&home, &stored);
     let removal = if record.is_some() {
-        // The message remains part of the other patient's record.
+        // Keep the archived source message, because it belongs to the other patient's record.
         before.extend(mentions::removal(&home, &body, &rest));
         None
     } else {

@@ -83,8 +83,8 @@ async fn migrate(gateway: &Gateway) -> Result<(), ApiError> {
     Ok(runtime.write_counts(vec![Mutation::set(filed, Vec::new())]).await?)
 }
 
-/// Completes erasures performed by earlier releases, so that filing does not recreate the erased
-/// records.
+/// Completes erasures performed by earlier releases, so that moving resources into patient records
+/// does not recreate the erased records.
 async fn remove_erased(
     gateway: &Gateway,
     holder: &EntityId,

@@ -65,7 +65,8 @@ pub fn read_origin(gateway: &Gateway) -> Origin {
     }
 }
 
-/// Audits a failed access that was not evaluated by an entity, and returns the error.
+/// Audits a failed access that reached no entity actor, which would otherwise have audited it.
+/// Returns the error.
 pub async fn audit_failed_read(
     gateway: &Gateway,
     caller: &Caller,
@@ -86,8 +87,8 @@ pub async fn audit_failed_read(
     }
 }
 
-/// Audits a successful access that was not evaluated by an entity. Must be called before the result
-/// is returned (AUD-1).
+/// Audits a successful access that reached no entity actor, which would otherwise have audited it.
+/// Must be called before the result is returned (AUD-1).
 ///
 /// # Errors
 ///

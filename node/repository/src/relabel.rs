@@ -20,7 +20,7 @@ use crate::stored;
 
 /// The principal in the audit log.
 const PRINCIPAL: &str = "node:labels";
-/// The key of the note that records the completion of the migration.
+/// The kind and name of the store metadata row that records the completion of the migration.
 const DONE: (&str, &str) = ("migrations", "access-marks");
 /// The longest chain of addenda that is followed to its first document (LIM-1).
 const PARENTS_MAX: usize = 64;
@@ -118,7 +118,7 @@ async fn current(
     Ok(found.as_ref().and_then(stored::json))
 }
 
-/// Returns the access marks for a Consent that is too large to enforce. Earlier releases stored
+/// Returns the `AccessMarks` for a Consent that is too large to enforce. Earlier releases stored
 /// such a Consent only with the scope `research`, so it is treated as an opt-out.
 fn oversized_consent_marks(body: &Value, known: &AccessMarks) -> AccessMarks {
     let purposes = vec!["HRESCH".to_owned()];

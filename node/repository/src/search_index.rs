@@ -270,7 +270,8 @@ pub(crate) fn localise_patient_reference(to: &mut ReferenceValue) {
 }
 
 /// Returns the sort key range of each index row of a date or number parameter. Returns no ranges if
-/// the resource has an overflow row for the parameter.
+/// the resource has too many values for the parameter and is indexed by a single overflow row
+/// instead.
 pub(crate) fn sort_key_ranges(resource: &IndexedResource, by: u32) -> Vec<(i64, i64)> {
     let mut found = Vec::new();
     let own = resource

@@ -44,7 +44,8 @@ pub async fn audit_denial(
     audit_failed_read(&app.gateway, &head.caller, entity, operation, error).await
 }
 
-/// Audits a read that no entity authorises. Call this before returning the result (AUD-1).
+/// Audits a read that reaches no entity actor, which would otherwise audit it. Call this before
+/// returning the result (AUD-1).
 ///
 /// # Errors
 ///
@@ -322,7 +323,7 @@ pub async fn page_of<T>(
     Ok((items, next))
 }
 
-/// The name under which session events are audited.
+/// The key of the pseudo-facility under which session events are audited.
 pub const SESSIONS: &str = "sessions";
 
 /// Audits a session operation under the name of the user who performed or attempted it.

@@ -28,7 +28,7 @@ use crate::to_wire;
 const NEED: Permission = Permission::See(Field::Alerts);
 type Text<'a> = capnp::Result<capnp::text::Reader<'a>>;
 
-/// The name under which listings are audited.
+/// The key of the pseudo-facility under which alert listings are audited.
 const DESK: &str = "alerts";
 
 /// The capability for the alerts of all patients.

@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::patient_ref::PatientRef;
 use crate::service::{Counters, Service};
 
-/// The name under which denied calls that concern no entity are audited.
+/// The key of the pseudo-facility under which denied calls that concern no entity are audited.
 const DESK: &str = "sessions";
 /// The audit operation name of denied calls.
 const REFUSED: &str = "rpc-call";

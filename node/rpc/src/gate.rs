@@ -19,7 +19,7 @@ use crate::session::SessionServer;
 const API_VERSION: u32 = 1;
 /// The audit operation name of a login.
 const OPERATION: &str = "rpc-login";
-/// The name under which logins are audited.
+/// The key of the pseudo-facility under which logins are audited.
 const DESK: &str = "sessions";
 
 /// The bootstrap capability.

@@ -50,8 +50,8 @@ impl TimelineQuery {
     }
 }
 
-/// Decodes a cursor, which contains the time, the record, the event's sequence number and the part
-/// within the event.
+/// Decodes a cursor, which contains the time, the patient record, the event's sequence number and
+/// the index of the item within the event (one event can have several model results).
 fn decode_cursor(cursor: &[u8]) -> Result<HistoryPosition, Failure> {
     let (words, []) = cursor.as_chunks::<8>() else {
         return Err(Failure::bad_request("the cursor is not a valid timeline cursor"));

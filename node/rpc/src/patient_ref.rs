@@ -1,6 +1,7 @@
-//! Resolves the patient to which a call refers. A name is either a key or an identifier of a
-//! record, and has the same meaning in reads and writes on every interface. An unknown patient is
-//! created under the name used by the first observation, so messages can arrive in any order.
+//! Resolves the patient to which a call refers. The "name" in a call is a record key or an
+//! identifier, not a personal name, and has the same meaning in reads and writes on every
+//! interface. An unknown patient is created under the name used by the first observation, so
+//! messages can arrive in any order.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;

@@ -204,7 +204,8 @@ impl Service {
         }
     }
 
-    /// Audits an access that no entity authorises. Called before the result is returned (AUD-1).
+    /// Audits an access that reaches no entity actor, which would otherwise audit it. Called before
+    /// the result is returned (AUD-1).
     pub(crate) async fn audit(
         &self,
         caller: &Caller,

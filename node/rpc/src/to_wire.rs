@@ -40,8 +40,8 @@ pub(crate) fn score(mut builder: wire::score::Builder<'_>, score: &ScoreResult) 
     builder.set_is_complete(score.complete);
 }
 
-/// Returns the short name of a condition. For a silent device, the device is reported in a separate
-/// field.
+/// Returns the short name of an alert condition. For a device that has stopped sending, the device
+/// id is reported in a separate field.
 pub(crate) fn condition(condition: &AlertCondition) -> String {
     match condition {
         AlertCondition::Score(model) => model.label().to_owned(),

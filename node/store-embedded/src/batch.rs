@@ -1,5 +1,6 @@
-//! A batch under construction: its log record and the rows that it adds to the overlay. Commits and
-//! recovery use the same code, so both produce the same rows.
+//! A batch under construction: its write-ahead log record and the rows that it adds to the overlay
+//! (the in-memory layer of recent versions). Rows refer to their bytes by position in numbered
+//! buffers, called chunks. Commits and recovery use the same code, so both produce the same rows.
 
 use std::ops::Range;
 
@@ -16,7 +17,7 @@ use crate::row::{Row, SearchKey, append, same_key};
 use crate::sort::sort;
 use crate::view::Layers;
 
-/// The chunk of the record that is being written.
+/// The index of the chunk that contains the log record being written.
 const RECORD: u32 = 0;
 /// The chunk for bytes that are not in any log record: the sums computed by `Add` mutations, and
 /// the keys found in a cleared range.
@@ -75,7 +76,8 @@ impl Batch {
         self.hashes.drain(..)
     }
 
-    /// Appends a mutation to the record and creates its rows on top of the `below` layers.
+    /// Appends a mutation to the log record and creates its rows. Existing data that the mutation
+    /// depends on is read from the older layers in `below`.
     ///
     /// # Errors
     /// Fails if the layers cannot be read.
@@ -109,7 +111,8 @@ impl Batch {
         ChangeLocation { chunk: EXTRA, base }
     }
 
-    /// Creates the rows of one change on top of the `below` layers.
+    /// Creates the rows of one change. Existing data that the change depends on is read from the
+    /// older layers in `below`.
     ///
     /// # Errors
     /// Fails if the layers cannot be read, in which case no rows are added.
@@ -234,9 +237,9 @@ impl Batch {
         self.sorted = self.rows.len();
     }
 
-    /// Converts the batch to an overlay `Part`, and returns a buffer for the next batch. Only the
-    /// latest row of each key is kept. `unpadded_bytes` is the length of the record without
-    /// padding.
+    /// Converts the batch to a `Part` (a sorted, immutable set of overlay rows), and returns a
+    /// buffer for the next batch. Only the latest row of each key is kept. `unpadded_bytes` is the
+    /// length of the record without padding.
     pub(crate) fn finish(mut self, unpadded_bytes: usize) -> (Part, Vec<u8>) {
         if self.sorted < self.rows.len() {
             self.sort();

@@ -31,7 +31,8 @@ struct OpenStudy {
 pub(super) struct OpenStudies(Mutex<BTreeMap<OpenStudy, (Arc<PageView>, u64)>>);
 
 impl Web {
-    /// Returns the caller, with the audit state of their current view of the study.
+    /// Returns the caller with the `PageView` that all their requests for this study share, so that
+    /// those requests are audited as one access.
     pub(super) fn viewer(&self, request: &RequestHead, study: &str) -> Caller {
         let now_ms = self.archive.gateway().runtime.monotonic_micros() / 1_000;
         let caller = request.caller.clone();

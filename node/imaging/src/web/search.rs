@@ -116,7 +116,8 @@ async fn run_search(
     };
     let found = web.archive.find(&caller, &question.query, question.page).await?;
     let base = (web.own_url)(request);
-    // Attributes of the levels that the path already identifies are not repeated in each match.
+    // Attributes of the study or series that the URL path already identifies are not repeated in
+    // each match.
     let above = match (place.contains_key("study"), place.contains_key("series")) {
         (_, true) => Level::Instance,
         (true, false) => Level::Series,

@@ -202,8 +202,8 @@ impl Harvester {
         for name in &self.tables {
             changes.entry(name.clone()).or_default().erased = erased.clone();
         }
-        // The `person` row of a merged record is stored under the surviving record's patient key,
-        // so removal by patient key misses it. Remove it by row key.
+        // The `person` row of a merged record has the surviving record's `patient_key`, so removal
+        // by `patient_key` misses it. Remove it by `row_key`.
         let records = erased.iter().map(|record| (record_row(&self.names, record), 0));
         changes.entry("person".to_owned()).or_default().gone.extend(records);
         if let Some(accesses) = changes.get_mut("access") {

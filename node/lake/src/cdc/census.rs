@@ -1,4 +1,5 @@
-//! The hourly rows of hospitals: the census, and the results of models in shadow mode.
+//! The rows written for each hospital every hour: the ward census, and the results of models in
+//! shadow mode (see `shadow_models`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -27,7 +27,8 @@ use crate::tables::LAKE_ERROR;
 /// The sequence numbers of the first and the last journal row of a range.
 pub(super) type JournalPart = (u64, u64);
 
-/// The parts of a patient's data whose rows must be rewritten from the current state.
+/// Tracks which of a patient's rows (demographics, access rules, encounters and alerts) must be
+/// rewritten from the current state.
 #[derive(Default)]
 struct Stale {
     is_person: bool,
@@ -264,8 +265,8 @@ impl Harvester {
     }
 }
 
-/// Records the resources that a journal row stores. Returns whether the row associates the device
-/// with a patient.
+/// Adds the resources stored by a device's journal row to `touched`. Returns whether the row
+/// associates the device with a patient or corrects its associations.
 fn record_device_row(touched: &mut Touched, row: &JournalRow<DeviceEvent>) -> bool {
     for (event, order) in row.events.iter().zip(row.record.sequence..) {
         if let DeviceEvent::ResourceStored { meta } = event {
@@ -317,7 +318,7 @@ fn write_event_rows(
     }
 }
 
-/// Rewrites the rows of the stale parts of a record from its current state.
+/// Rewrites the rows that `Stale` lists, from the patient's current state.
 fn write_stale_rows(
     writer: &mut Writer<'_>,
     patient: &EntityId,

@@ -51,7 +51,8 @@ const REFERENCE_TYPES: &[&str] = &[
     "Substance",
     "ValueSet",
 ];
-/// JSON members whose reference may point to a patient, unless it specifies another type.
+/// JSON members that are assumed to concern a patient if their reference does not specify a
+/// resource type.
 const PERSONAL_MEMBERS: [&str; 6] =
     ["actor", "encounter", "entity", "patient", "specimen", "subject"];
 
@@ -83,7 +84,7 @@ pub(super) fn is_public(resource: &Value) -> bool {
         && security_labels(resource).is_empty()
 }
 
-/// A Group, split so that each part is about one patient at most.
+/// A Group, split into smaller Groups (parts) that each list at most one patient.
 #[derive(Default)]
 pub(super) struct SplitGroup {
     /// The elements common to all parts.

@@ -155,7 +155,7 @@ impl Writer<'_> {
         self.names.encounter(&self.whereabouts.patient, encounter)
     }
 
-    /// Writes the row with the inputs to access decisions for the record.
+    /// Writes the record's `patient_access` row, which contains the inputs to access decisions.
     pub(crate) fn access(
         &mut self,
         patient: &EntityId,
@@ -247,8 +247,8 @@ impl Writer<'_> {
             Cell::Whole(version),
         ];
         let own = row(&record, order, specific_cells);
-        // These rows use order 0, so that they lose to a row that a merged record writes for itself
-        // in the same batch.
+        // Among rows with the same key, the highest `order` wins. These rows use 0, so that a row
+        // that a merged record writes for itself in the same batch replaces them.
         let others = joined.others.iter().map(|other| row(other, 0, Vec::new()));
         let others: Vec<Row> = others.collect();
         let rows = &mut self.table("person").rows;
@@ -304,7 +304,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Writes an observation with its context keys.
+    /// Writes an observation with the keys of the encounters whose security labels apply to it.
     pub(crate) fn observation(
         &mut self,
         one: &Observation,

@@ -24,7 +24,8 @@ pub(super) struct MessageEncryptor {
     keys: BTreeMap<EntityId, LessSafeKey>,
     /// Total size of the messages in the current batch, in bytes.
     pub(super) bytes: usize,
-    /// Whether rows get an empty payload, because they are only compared.
+    /// Whether rows get an empty payload, because reconciliation only compares them and does not
+    /// write them.
     pub(super) omits_payloads: bool,
     /// Messages already written. Several commands can refer to the same message.
     known: BTreeSet<(EntityId, MessageDigest)>,

@@ -1,12 +1,13 @@
 //! Compares the lake with the journals, and repairs it, while both are being written.
 //!
-//! Rows are compared in passes, each over a range of partitions (see [`Pseudonymiser::owned_row`]),
-//! which bounds memory. A pass records the end of the audit logs, lets the lake catch up, reads the
-//! lake, and derives the expected rows from the journals with the code that writes the lake. Keys
-//! affected by commits after the recorded position are then excluded, so concurrent writes cause no
-//! false differences. No step needs a single long-lived snapshot of the store.
+//! Rows are compared in passes, each over a range of hash partitions of the entities (see
+//! [`Pseudonymiser::owned_row`]), which bounds memory. A pass records the end of the audit logs,
+//! lets the lake catch up, reads the lake, and derives the expected rows from the journals with the
+//! code that writes the lake. Keys affected by commits after the recorded position are then
+//! excluded, so concurrent writes cause no false differences. No step needs a single long-lived
+//! snapshot of the store.
 //!
-//! [`Pseudonymiser::owned_row`]: super::Names::owned_row
+//! [`Pseudonymiser::owned_row`]: crate::pseudonyms::Pseudonymiser::owned_row
 
 mod digests;
 mod files;
@@ -163,7 +164,7 @@ fn chunks(last: u64) -> impl Iterator<Item = JournalPart> {
     })
 }
 
-/// Starts a comparison with the rows that the lake has in some partitions.
+/// Creates a `Comparison` and adds the lake's current rows in `partitions` to it.
 async fn read_lake(reader: &Harvester, partitions: Range<u16>) -> Result<Comparison, LakeError> {
     let tables = reader.on_lake(|lake| Ok(TableFiles::of(lake))).await?;
     let mut comparison = Comparison::new(partitions, tables.iter().map(|table| &table.shape));

@@ -38,7 +38,7 @@ pub(super) struct Touched {
     resources: BTreeMap<ResourceKey, (u64, Day)>,
     /// `None` if the owner is not a patient.
     whereabouts: Option<Arc<LocationHistory>>,
-    /// The context keys that Observations have in the table `observation`, by id.
+    /// The `_context_keys` value that each Observation has in the table `observation`, by id.
     contexts: BTreeMap<String, String>,
     /// Whether the owner is a device that was ever associated with a patient.
     pub(super) is_of_worn_device: bool,
@@ -239,7 +239,8 @@ impl Harvester {
         Ok(rejections)
     }
 
-    /// Returns the part of a resource's current version that may be written to the lake.
+    /// Returns a resource's current version without references to other patients, or `None` if the
+    /// resource must have no rows in the lake.
     async fn load_exportable(
         &self,
         snapshot: &dyn Snapshot,
@@ -260,7 +261,8 @@ impl Harvester {
         }))
     }
 
-    /// Returns the context keys of a resource.
+    /// Returns the `_context_keys` value of a resource: the keys of related resources whose
+    /// security labels also apply to its rows.
     fn context(&self, resource: &Value, target: &Target<'_>) -> Result<String, SubmitError> {
         let Some(whereabouts) = &target.touched.whereabouts else { return Ok(String::new()) };
         if target.resource.resource_type != OBSERVATION {

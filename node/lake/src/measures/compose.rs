@@ -82,8 +82,9 @@ impl Definition {
         }
     }
 
-    /// Returns the flag columns that show which populations a row belongs to. An excluded row is in
-    /// no later population, and exceptions apply only if the numerator is not met.
+    /// Returns the flag columns that show which populations a row belongs to. An excluded row is
+    /// neither an exception nor in the numerator, and exceptions apply only if the numerator is not
+    /// met.
     fn flags(&self) -> String {
         let is_in = |of: Population, unless: &'static str| {
             let name = OTHERS.iter().find(|(one, _)| *one == of).map_or("", |(_, name)| *name);

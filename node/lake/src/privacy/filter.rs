@@ -1,5 +1,5 @@
-//! The rows that a query or a research export may read: the outcome of the access decisions, by
-//! lake key.
+//! The rows that a query or a research export may read: the outcome of the access decisions,
+//! expressed in the lake's pseudonymous keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::shape::{CONTEXT_KEYS, PATIENT_KEY, ROW_KEY};
 const OBSERVATION_ID: &str = "observation_id";
 const ENCOUNTER_KEY: &str = "encounter_key";
 
-/// The withheld parts of one record.
+/// The rows, observations and encounters that are withheld from one patient record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parts {
     /// Values of `row_key`.
@@ -38,7 +38,7 @@ pub struct Parts {
 pub enum Restriction {
     /// Everything.
     All,
-    /// These parts, and every row that may depend on them.
+    /// The listed rows, observations and encounters, and every row that may depend on them.
     Parts(Parts),
 }
 

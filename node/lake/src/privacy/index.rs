@@ -104,7 +104,7 @@ pub(crate) struct Entry<'a> {
     row_key: i64,
     pub(crate) key: &'a str,
     pub(crate) id: &'a str,
-    /// A key of [`Index::facilities`].
+    /// The record's facilities as text, which is a key of [`Index::facilities`].
     pub(crate) facilities: &'a str,
     merged_into: &'a str,
     marks: &'a str,

@@ -46,7 +46,7 @@ pub struct Question {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<Box<RowFilter>>,
     /// The caller's principal. Grouped results are compared with the results of this caller's
-    /// earlier queries.
+    /// earlier queries, to prevent differencing attacks.
     #[serde(default)]
     pub principal: String,
 }

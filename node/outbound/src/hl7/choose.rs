@@ -264,7 +264,8 @@ impl PatientChangeKinds {
                 }
             }
         }
-        // An observation that maps to no measure appears only as a stored resource.
+        // An Observation whose code maps to no known measure has no observation event in the
+        // journal, so detect it from the stored resource.
         let is_recorded = |key: &ResourceKey| {
             let is_its = |id| actors_patient::command::is_observation_of(&key.id, id);
             recorded.iter().any(is_its)

@@ -263,8 +263,9 @@ impl Delivery {
         self.write(before, &after, rows, None).await
     }
 
-    /// Writes the progress and rows. `kept` is the store key of a set-aside message. If an operator
-    /// has discarded that message in the meantime, the rows are not written.
+    /// Commits the receiver's progress together with `rows`. `kept` is the store key of a rejected
+    /// message that was set aside. If an operator has discarded that message in the meantime, only
+    /// the progress is written.
     async fn write(
         &self,
         before: &Progress,

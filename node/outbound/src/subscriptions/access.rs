@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::follow::ServedSubscription;
 use super::serve::terms;
 
-/// The purpose that binding tokens are bound to.
+/// The usage label of binding tokens, which distinguishes them from other encrypted tokens.
 const USED_FOR: &str = "subscription websockets";
 
 /// The contents of a binding token.

@@ -26,7 +26,7 @@ use serde_json::Value;
 use crate::change::{Change, changes};
 use crate::hl7::{self, Enrolled};
 
-/// A registered subscription with its parsed terms and its subscriber.
+/// A registered subscription with its parsed settings and its subscriber.
 #[derive(Clone)]
 pub struct ServedSubscription {
     /// The id of the subscription.

@@ -1,5 +1,5 @@
-//! The subscription service. A tenant's subscriptions are served by the node that owns its
-//! Subscription directory, so the service moves when that ownership does.
+//! The subscription service. A tenant's subscriptions are served by the node that owns the entity
+//! storing its Subscription resources, so the service moves when that ownership does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,8 @@ use super::status;
 use crate::hl7;
 use crate::post::Dial;
 
-/// The cached terms of each subscription, with the id of the registration they were parsed for.
+/// The cached settings (`Terms`) of each subscription, with the id of the registration they were
+/// parsed for.
 type TermsCache = BTreeMap<(TenantId, String), (String, Arc<Terms>)>;
 
 struct Service {
@@ -163,7 +164,8 @@ impl Service {
         Ok(())
     }
 
-    /// Loads a subscription with its terms, or returns the reason it can no longer be served.
+    /// Loads a subscription with its parsed settings, or returns the reason it can no longer be
+    /// served.
     async fn load_subscription(
         &mut self,
         gateway: &Gateway,
@@ -191,7 +193,7 @@ impl Service {
     }
 }
 
-/// Parses a stored subscription's terms, or returns the reason they are no longer valid, for
+/// Parses a stored subscription's settings, or returns the reason they are no longer valid, for
 /// example because the operator changed the allowed hosts.
 ///
 /// # Errors

@@ -1,6 +1,6 @@
-//! Tests the backfill for entities that were stored before live rows existed. Queries find such an
-//! entity once its row has been built from its stored state. Until then, results are marked as
-//! incomplete.
+//! Tests the backfill for entities that were stored before live rows (the summary rows that queries
+//! scan) existed. Queries find such an entity once its row has been built from its stored state.
+//! Until then, results are marked as incomplete.
 
 use actors_core::{Authority, Envelope, Header};
 use actors_patient::Patient;

@@ -120,8 +120,8 @@ impl BatchWrites<'_> {
             }
             match self.replan_entry(index).await {
                 Ok(Some(plan)) => result = self.one(plan).await,
-                // The entry could be planned a moment ago but no longer can, so return the result
-                // of the previous attempt.
+                // Planning the retry failed or produced no write, so return the result of the
+                // previous attempt.
                 Ok(None) | Err(_) => break,
             }
         }

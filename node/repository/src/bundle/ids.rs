@@ -1,8 +1,8 @@
-//! Id assignment for resources that a bundle creates. A placeholder is never used as an id, because
-//! senders reuse placeholders for other patients. The id is derived from the `urn:uuid:`
-//! placeholder, the patient, and the identifier or content of the resource. A resent bundle
-//! therefore maps to the resources it created before, and an organisation that appears in many
-//! bundles remains a single resource.
+//! Id assignment for resources that a bundle creates. A `fullUrl` placeholder is never used as an
+//! id, because senders reuse placeholders for other patients. The id is derived from the
+//! `urn:uuid:` placeholder, the patient, and the identifier or content of the resource. A resent
+//! bundle therefore maps to the resources it created before, and an organisation that appears in
+//! many bundles remains a single resource.
 
 use std::collections::BTreeSet;
 

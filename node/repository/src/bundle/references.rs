@@ -209,7 +209,8 @@ impl EntryResolver<'_> {
         }
         let is_created = matches!(entry.method, Method::Post | Method::Put);
         let Some(resource) = entry.resource.as_ref().filter(|_| is_created) else {
-            // No resource has this id, so there is nothing to delete or to patch.
+            // The condition matched nothing, so assign an unused id. The delete or patch then finds
+            // no resource.
             return Ok(Some(Ok(self.exchange.new_id(condition.0, entry.index))));
         };
         let assigned = match resource.id().filter(|_| entry.method == Method::Put) {

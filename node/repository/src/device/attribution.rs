@@ -78,7 +78,8 @@ pub fn note_subject(claims: &mut Vec<Claim>, facts: &FhirFacts, first: usize) {
     }
 }
 
-/// Returns whether a delayed message without a timestamp is already stored.
+/// Checks a message that has no timestamp. Returns `false` if its patient is certain, so that it
+/// can be processed, and `true` if its patient is uncertain but it duplicates a stored message.
 ///
 /// # Errors
 /// Returns `MED-DEV-002` if the message is not stored and its patient is uncertain.
@@ -100,8 +101,8 @@ pub async fn is_undated_repeat(
     if is_certain {
         return Ok(false);
     }
-    // Treat identical bytes as a duplicate only if the message is numbered or retained. Otherwise
-    // they may be a new measurement.
+    // Treat identical bytes as a duplicate only if the message has a sequence number or is an MQTT
+    // retained message. Otherwise they may be a new measurement.
     let can_repeat = is_numbered || delay == Delay::Retained;
     let archived = keys::raw_chunk(&digest.0, Some(entity_ref(device)), 0);
     if can_repeat && snapshot.get(&archived).await.map_err(SubmitError::from)?.is_some() {

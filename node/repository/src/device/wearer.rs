@@ -27,8 +27,8 @@ pub(crate) async fn wearer(
 ) -> Result<Option<EntityId>, SubmitError> {
     let known = Box::pin(gateway.runtime.cached_state::<Device>(snapshot, device)).await?;
     let state = &known.state;
-    // Samples are rendered with the device as their subject, but are not among the device's stored
-    // resources.
+    // An Observation that was sent with a subject does not concern the wearer. Device samples also
+    // have a subject when rendered (the device), but differ in not being in `state.resources`.
     let has_other_subject =
         observation.get("subject").is_some() && state.resources.contains_key(&key_of(observation));
     let was_worn = state.association.is_some() || !state.past_associations.is_empty();

@@ -49,8 +49,8 @@ impl Writer {
     }
 }
 
-/// Returns the permissions of the user behind a request. The device entity checks the scopes of an
-/// app.
+/// Returns the permissions of the user behind a request. An app's SMART scopes are checked
+/// separately, by the device entity.
 fn user(gateway: &Gateway, caller: &Caller) -> Option<Authority> {
     gateway.runtime.user_authority(caller.access_request(), &gateway.patient(""))
 }
@@ -197,8 +197,8 @@ fn wearers<'a>(state: &'a State, command: &Command) -> BTreeSet<&'a EntityId> {
     match command {
         Command::Associate { at, .. } | Command::Dissociate { at } => patients.extend(since(*at)),
         Command::RecordSamples { summary, observations } => {
-            // The clock offset that the device entity will apply depends on the batch's position in
-            // the sequence, so consider both possible offsets.
+            // The device entity will correct the timestamps by either its stored clock offset or
+            // one estimated from this batch, depending on the order of the batches. Consider both.
             let assessed = clock::assess(state, summary, observations).offset_micros;
             let offsets = match clock::is_dated_by_arrival(summary) {
                 true => [0, 0],

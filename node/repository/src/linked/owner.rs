@@ -1,6 +1,6 @@
-//! Determines which entity owns a resource: its patient, its device, or the directory of its type.
-//! A patient who has so far only been referenced is a valid owner, because messages may arrive in
-//! any order.
+//! Determines which entity owns a resource: its patient, its device, or the directory entity that
+//! stores the non-patient resources of its type. A patient who has so far only been referenced is a
+//! valid owner, because messages may arrive in any order.
 
 use actors_patient::Patient;
 use actors_patient::matching::Contradiction;

@@ -1,5 +1,6 @@
-//! Determines the patients that a linked resource concerns. They are recomputed on every use, so
-//! that a document also belongs to a patient who was registered after it was received.
+//! Determines the patients that a linked resource (see the parent module) concerns. They are
+//! recomputed on every use, so that a document also belongs to a patient who was registered after
+//! it was received.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,16 +29,17 @@ const LINK_MEMBERS: [&str; 7] =
 /// links it to the patient.
 pub type Names = BTreeSet<String>;
 
-/// The patient record that stores each of some resources, determined in advance so that it need not
-/// be looked up. `None` means that the resource is outside the patient records.
+/// Maps resources to the patient records that store them, where this is already known and needs no
+/// lookup. `None` means that the resource is outside the patient records.
 pub(crate) type ResolvedOwners = BTreeMap<ResourceKey, Option<EntityId>>;
 
 /// The patients of a resource.
 #[derive(Default)]
 pub struct Patients {
-    /// The existing patients, each with the names by which the resource refers to them.
+    /// The existing patients, each with the reference strings by which the resource refers to them.
     pub known: BTreeMap<EntityId, Names>,
-    /// The resources in patient records that some of the names in `known` refer to.
+    /// For each reference string in `known` that points to a resource in a patient record, that
+    /// resource.
     pub sources: BTreeMap<String, ResourceKey>,
     /// Whether the resource may concern a patient who is not in `known`. This is the case if it
     /// describes a patient who has no record here, or if it mentions no patient and refers to a
@@ -98,8 +100,8 @@ pub(crate) fn reference_name(value: &Value) -> Option<String> {
     }
 }
 
-/// Returns the references that can point to an embedded Patient, plus a name that identifies it
-/// uniquely.
+/// Returns the strings that can denote an embedded Patient: its `fullUrl`, `Patient/id`, `#id` and
+/// the JSON text of its identifiers.
 pub(super) fn patient_names(patient: &Value, full_url: Option<&str>) -> Vec<String> {
     let id = patient["id"].as_str();
     let mut names: Vec<String> = full_url.map(str::to_owned).into_iter().collect();
@@ -184,8 +186,8 @@ impl<'a> Mentions<'a> {
     }
 }
 
-/// Returns all names in a resource that may refer to a patient or to a resource in a patient
-/// record.
+/// Returns all reference strings in a resource that may refer to a patient or to a resource in a
+/// patient record.
 pub(crate) fn names_in(resource: &Value) -> Names {
     let Mentions { embedded, references, sources } = Mentions::of(resource);
     let embedded = embedded.into_iter().flat_map(|one| one.names);

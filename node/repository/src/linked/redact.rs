@@ -26,8 +26,8 @@ pub(crate) fn without(mut resource: Value, names: &Names) -> Value {
             map.shift_remove("quantity");
         }
         PERSON => {
-            // All links refer to the same person, so the demographics are those of the removed
-            // patient.
+            // All links of a Person refer to the same individual, so its demographics are those of
+            // the removed patient and must be dropped too.
             map.retain(|name, _| ["resourceType", "id", "meta", "link"].contains(&name.as_str()));
             retain(map, "link", |link| !refers(&link["target"], names));
             let links = map.get_mut("link").and_then(Value::as_array_mut).into_iter().flatten();

@@ -126,8 +126,9 @@ pub(crate) fn removal(owner: &EntityId, stored: &StoredResource) -> Vec<Mutation
     to_clear_mutations(rows).chain([Mutation::clear(row_key(owner, &stored.meta))]).collect()
 }
 
-/// Stores a version under an entity whose state already accounts for it. The `before` mutations are
-/// applied first, in the same transaction.
+/// Writes a resource version directly to the store, without a command. The owner's state must
+/// already account for this version number. The `before` mutations are applied first, in the same
+/// transaction.
 pub(crate) async fn put(
     gateway: &Gateway,
     owner: &EntityId,

@@ -43,8 +43,8 @@ pub(crate) fn applies(owner: &EntityId, resource_type: &str) -> bool {
         || resource_type == SUBSCRIPTION
 }
 
-/// Returns whether these checks can hide resources of a type, given the data that the owner
-/// withholds from the caller.
+/// Like `applies`, but `false` if the owner is a patient record that withholds nothing from the
+/// caller. A Binary can be hidden even then.
 pub fn can_hide(owner: &EntityId, withheld: &Withheld, resource_type: &str) -> bool {
     let is_open = owner.kind() == EntityKind::Patient && withheld.is_empty();
     (!is_open || resource_type == BINARY) && applies(owner, resource_type)

@@ -161,7 +161,8 @@ impl Scopes {
     /// Returns whether any resources of a type can be in scope.
     pub fn allows_type(&self, resource_type: &str, actions: Actions) -> bool {
         self.0.as_ref().is_none_or(|own| {
-            // The filter of a single-type scope was already validated with the token.
+            // A scope that names this type needs no further check, because its filter was validated
+            // with the token. The filter of a wildcard scope may not apply to this type.
             let applies = |scope: &Scope<'_>| {
                 scope.resource_type == resource_type || scope.applies_to(resource_type)
             };

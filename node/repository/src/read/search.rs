@@ -165,7 +165,7 @@ pub async fn search_in(
     if let Scope::Compartment(of, id, _) = scope {
         restrict_to_compartment(&mut query, of, id);
         if of == "Patient" {
-            // A patient includes the records that are merged with it.
+            // Expand each patient in the query to include the records merged into it.
             normalise::resolve_patient_names(&library, &mut query).await?;
         }
     }

@@ -102,7 +102,7 @@ pub(crate) async fn holder(
     }))
 }
 
-/// Builds the claim that an owner needs to write to an address.
+/// Builds the rows and preconditions that make or keep `owner` the owner of `Type/id`.
 ///
 /// # Errors
 /// Returns 409 for a resource from another interface that cannot be moved or changed.

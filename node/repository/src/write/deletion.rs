@@ -92,7 +92,7 @@ async fn plan_removal(
         }
         None => None,
     };
-    // All deletions of a resource have the same content, regardless of the caller.
+    // A deletion has no body and no extracted facts, so it is the same for every caller.
     let facts = ResourceFacts::default();
     let mut write = ResourceWrite::new(key, WriteMode::Delete, Vec::new(), facts);
     write.if_match = if_match.filter(|_| recorded.is_none());

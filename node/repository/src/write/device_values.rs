@@ -19,8 +19,8 @@ use super::follow_up::FollowUp;
 use crate::device::attribution::is_associated;
 use crate::exchange::Exchange;
 
-/// Returns the follow-up that forwards the values of a resource stored under `owner`, if `owner` is
-/// a device and the resource has no subject.
+/// Returns the post-commit command (follow-up) that forwards the values of a resource stored under
+/// `owner`, if `owner` is a device and the resource has no subject.
 ///
 /// # Errors
 /// Fails with 422 if the resource has a security label, because the patient's copy would lose the

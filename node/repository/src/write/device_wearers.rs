@@ -21,8 +21,8 @@ use crate::linked::DEVICE;
 /// A version of a resource with the entity that stores it.
 type Version<'a> = Option<(&'a EntityId, &'a Value)>;
 
-/// Checks a write of any type against the patients who wear or wore a device. Returns the
-/// follow-ups to run after the commit.
+/// Checks a write of any type against the patients who wear or wore a device. Returns the follow-up
+/// commands to run after the commit.
 pub(crate) async fn check_write(
     exchange: &Exchange,
     snapshot: &dyn Snapshot,

@@ -74,8 +74,8 @@ pub(crate) async fn rewrite(
     commit(exchange, operation, vec![planned]).await
 }
 
-/// Files a resource under its current owner. Moving a Binary out of a patient record uses the
-/// permissions of `caller`.
+/// Moves a resource and its earlier versions to the entity that should now own it. Moving a Binary
+/// out of a patient record uses the permissions of `caller`.
 ///
 /// The future is boxed because it is recursive: filing is a follow-up of writes and itself performs
 /// writes.
@@ -160,8 +160,8 @@ async fn file_versions(gateway: &Gateway, key: &ResourceKey) -> Result<(), ApiEr
     let Some(current) = owner.map(|owner| owner.entity) else { return Ok(()) };
     let home = home(gateway, key);
     let mut versions = Versions::of(&home, key);
-    // Skip the latest row, which stays with the home entity. It is the current version, a deletion
-    // or a transfer marker.
+    // Skip the latest row, which stays with the entity outside the patient records
+    // (`linked::home`). It is the current version, a deletion or a transfer marker.
     versions.next(&snapshot).await?;
     while let Some(stored) = versions.next(&snapshot).await? {
         let Some(body) = stored::json(&stored) else { continue };
@@ -181,9 +181,10 @@ async fn file_versions(gateway: &Gateway, key: &ResourceKey) -> Result<(), ApiEr
     Ok(())
 }
 
-/// Prepares a patient record, as the current or a former owner, to receive a version of a resource:
-/// the record's latest version number must be at least as high. Returns false if the version's
-/// number is taken by the record's transfer marker, which must not be overwritten.
+/// Prepares a patient record to receive an earlier version of a resource. If the record is not the
+/// current owner and its latest version number is lower, writes the version and a transfer marker
+/// to raise that number. Returns whether the version can be moved there. It cannot if its number is
+/// taken by the record's transfer marker, which must not be overwritten.
 async fn count_version(
     gateway: &Gateway,
     patient: &EntityId,

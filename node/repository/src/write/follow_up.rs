@@ -170,8 +170,8 @@ pub(crate) async fn run(
     Ok(warnings)
 }
 
-/// Files a linked resource under its owner. Retries once, because another request may be filing the
-/// same resource.
+/// Moves a linked resource to its correct owner. Retries once, because another request may be
+/// moving the same resource.
 async fn file(exchange: &Exchange, key: &ResourceKey) -> Result<(), ApiError> {
     let attempt = || filing::file(&exchange.gateway, &exchange.caller, key);
     match attempt().await {

@@ -41,7 +41,7 @@ pub(crate) struct PlannedWrite {
     pub(crate) write: ResourceWrite,
     pub(crate) rows: Vec<Mutation>,
     pub(crate) preconditions: Vec<Precondition>,
-    /// The claims of a new patient record on its record numbers.
+    /// The claims that reserve a new patient's medical record numbers against concurrent creates.
     pub(crate) number_claims: Vec<CreateClaim>,
     pub(crate) follow_ups: Vec<FollowUp>,
     /// The previous owner, from which the resource is removed in the same commit.
@@ -226,9 +226,9 @@ pub(crate) async fn plan_write(
 
 /// Sets the version that a write is based on, and whether a conflict causes it to be planned again.
 fn with_base(mut planned: PlannedWrite, recorded: Option<&ForeignBase>) -> PlannedWrite {
-    // A companion write or a move between owners can conflict with a concurrent request. If the
-    // client specified no expected version, such a conflict does not reject the request: the entire
-    // write is planned again instead.
+    // A derived write (`companions`) or a move between owners can conflict with a concurrent
+    // request. If the client specified no expected version, such a conflict does not reject the
+    // request: the entire write is planned again instead.
     let has_condition = planned.companions.iter().any(|one| one.write.if_match.is_some());
     let is_raceable = has_condition || planned.moved_from.is_some();
     planned.is_rebased = recorded.is_some() || (is_raceable && planned.write.if_match.is_none());
@@ -367,8 +367,8 @@ pub(crate) fn write(
     write
 }
 
-/// Assigns the site's time zone to a plan whose zone is missing or unknown. It applies until the
-/// patient's own zone is known.
+/// Assigns the site's time zone to a monitoring plan whose zone is missing or unknown. It applies
+/// until the patient's own zone is known.
 fn with_default_zone(exchange: &Exchange, mut plan: MonitoringPlan) -> MonitoringPlan {
     let is_known = HomeZone::from_name(&plan.zone).is_some();
     if !is_known {

@@ -27,8 +27,8 @@ pub(crate) struct ForeignBase {
 }
 
 /// Returns the version that a write is based on, if that version was not written through FHIR.
-/// `shown` is the version of an observation. If it is `None`, the write is for a patient who has no
-/// Patient resource yet.
+/// `shown` is the version number that reads return for an observation. If it is `None`, the write
+/// is for a patient who has no Patient resource yet.
 ///
 /// # Errors
 /// Fails with 412 if the client expects a different version.

@@ -1,5 +1,6 @@
-//! Writes for stored resources that a correction moves to another record or restores. They were
-//! validated when they were received, and they trigger no merges, bookings or device associations.
+//! Writes for stored resources that a correction of misfiled data moves to another patient record
+//! or restores. They were validated when they were received, and they trigger no merges, bookings
+//! or device associations.
 
 use actors_patient::command::WriteMode;
 use actors_patient::resource_write::ResourceWrite;
@@ -90,11 +91,11 @@ pub async fn claim(
     Ok(Some((rows, preconditions)))
 }
 
-/// The system of the tag that marks an item which a correction moved to its current patient, and
-/// which no sender has confirmed for that patient.
+/// The system of the `meta.tag` on a resource that a correction moved to its current patient. The
+/// tag remains until a sender confirms the resource for that patient.
 pub const REFILED: &str = "urn:medulla:refiled";
 
-/// Removes the `REFILED` tag from a moved item, because a sender has now sent the item for its new
+/// Removes the `REFILED` tag from a moved resource, because a sender has now sent it for its new
 /// patient. The removal changes the content, so even an identical resend creates a new version.
 /// Reverting the correction does not discard that version.
 pub fn confirm(resource: &mut Map<String, Value>) {

@@ -131,9 +131,9 @@ pub(crate) async fn store(
     Ok(stored)
 }
 
-/// Returns the requested writes followed by their companion writes, each with a flag for whether it
-/// was requested. If a companion's resource is also written explicitly, the companion is dropped
-/// and the explicit write inherits its expected version.
+/// Returns the requested writes followed by the writes derived from them (companions), each with a
+/// flag for whether it was requested. If a companion's resource is also written explicitly, the
+/// companion is dropped and the explicit write inherits its expected version.
 fn with_companions(planned: Vec<PlannedWrite>) -> Result<Vec<(PlannedWrite, bool)>, SubmitError> {
     let mut all: Vec<(PlannedWrite, bool)> = Vec::with_capacity(planned.len());
     let mut following = Vec::new();

@@ -1,10 +1,11 @@
 //! Reassembles messages that are larger than a batch. Their parts are sent in sequence. The budget
 //! for the entire message is reserved with the first part, so a peer can never make this node
-//! buffer more than its window (LIM-1).
+//! buffer more than the agreed `ReceiveWindow` (LIM-1).
 
 use super::envelope::MalformedBatch;
 
-/// A part of a message. The last piece is sent as the request or reply item itself.
+/// A fragment of a large request or reply. The final fragment is not a `MessagePart`: it is sent as
+/// an ordinary request or reply.
 #[derive(Clone, Copy)]
 #[cfg_attr(test, derive(Debug))]
 pub(crate) struct MessagePart<'a> {

@@ -58,6 +58,7 @@ pub struct PeerConfig {
     pub limits: PeerLimits,
     /// The clock for peer state timestamps and certificate validity.
     pub clock: Arc<dyn Clock>,
-    /// The source of incarnation numbers, nonces and backoff jitter.
+    /// The source of nonces, backoff jitter and the incarnation number, by which peers detect a
+    /// restart.
     pub rng: Arc<dyn Rng>,
 }

@@ -119,7 +119,7 @@ async fn read_offer(
     Ok((protected, offer))
 }
 
-/// Validates an offer and creates its session.
+/// Validates the greeting of a peer that dialled this node, and creates its session.
 fn admit_offer(
     node: &Arc<Node>,
     offer: &Hello,

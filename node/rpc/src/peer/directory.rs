@@ -84,7 +84,7 @@ impl PeerDirectory {
         self.tokens.read().unwrap_or_else(PoisonError::into_inner).get(&token).cloned()
     }
 
-    /// Returns the in-progress work of a listed peer.
+    /// Returns the budgets for a listed peer's in-progress requests.
     pub(crate) fn work_of(&self, peer: PeerId) -> Option<Arc<PeerWork>> {
         self.peers().get(&peer).map(|record| Arc::clone(&record.work))
     }

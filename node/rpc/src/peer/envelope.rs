@@ -1,7 +1,7 @@
-//! The wire format between two gateways: batches of requests, replies, refusals and heartbeats,
-//! prefixed with the session token. A message larger than a batch is split into parts. Integers are
-//! little-endian. Request bytes are copied once into a batch and once out of it. Decoding never
-//! panics or allocates.
+//! The wire format between two nodes' gateway actors (see `link`): batches of requests, replies,
+//! refusals and heartbeats, prefixed with the session token. A message larger than a batch is split
+//! into parts. Integers are little-endian. Request bytes are copied once into a batch and once out
+//! of it. Decoding never panics or allocates.
 
 use std::collections::VecDeque;
 

@@ -27,7 +27,8 @@ pub enum PeerError {
         /// The reason why there is no session.
         reason: PeerFault,
     },
-    /// The session's credits are exhausted, or the peer has no capacity.
+    /// The session has reached its limit of requests or bytes in flight, or the peer has no
+    /// capacity.
     #[error("overloaded, retry after {retry_after_ms} ms")]
     Overloaded {
         /// The time to wait before retrying, in milliseconds.

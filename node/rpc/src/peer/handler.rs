@@ -47,7 +47,8 @@ pub trait PeerHandler: Send + Sync + 'static {
 }
 
 /// The budgets for one peer's in-progress requests, across all of its sessions. A peer that
-/// reconnects does not get a second window while requests from the first are still running (LIM-1).
+/// reconnects does not get a fresh budget while requests from its previous session are still
+/// running (LIM-1).
 pub(crate) struct PeerWork {
     requests: Arc<Budget>,
     bytes: Arc<Budget>,
@@ -186,7 +187,8 @@ async fn finish_later(
     match tokio::time::timeout(deadline, future).await {
         Ok(result) => request.finish(result),
         Err(_) => {
-            // The caller has timed out. The refusal releases its credit.
+            // The caller has timed out. Send a refusal anyway, so that the caller stops counting
+            // the request against its in-flight limit.
             PeerCounters::add(&request.counters.requests_late);
             request.refuse(RefusalCode::DeadlineExceeded, 0);
         }

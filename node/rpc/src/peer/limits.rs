@@ -37,7 +37,7 @@ pub(crate) const TASK_END_MS_MAX: u64 = 5_000;
 pub(crate) const LINK_END_MS_MAX: u64 = 1_000;
 
 /// Limits that an operator can configure. Both sides of a session use the smaller of their two
-/// windows.
+/// values for each per-peer request limit.
 ///
 /// A network's memory use is bounded by the four totals (outgoing calls, requests in progress,
 /// queued replies and uncollected responses), which sum to 1 GiB by default, plus less than 2 MiB

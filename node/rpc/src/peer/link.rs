@@ -126,8 +126,8 @@ impl Actor for SessionHost {
         myself: ActorRef<Self::Msg>,
         start: HostStart,
     ) -> Result<Self::State, ActorProcessingErr> {
-        // The name's type is private to the cluster crate, so obtain a value from a message that
-        // contains one.
+        // `ractor_cluster` does not export the type of a node name. To obtain a value, build a
+        // message with a default name and destructure it.
         let holder = NodeServerMessage::UpdateSession {
             actor_id: myself.get_id(),
             name: Default::default(),

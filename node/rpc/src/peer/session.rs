@@ -1,6 +1,6 @@
-//! A session with a peer: the calls waiting for responses, the credits and the send queue. All of
-//! it is bounded by the window that both sides agreed on (LIM-1) and is discarded when the session
-//! ends, so a response cannot match a call of another session.
+//! A session with a peer: the calls waiting for responses, the flow-control credits and the send
+//! queue. All of it is bounded by the window that both sides agreed on (LIM-1) and is discarded
+//! when the session ends, so a response cannot match a call of another session.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -58,7 +58,7 @@ impl NetworkBudgets {
 /// The components of a session.
 pub(crate) struct SessionParts {
     pub(crate) peer: PeerId,
-    /// The peer's incarnation number.
+    /// The random number that the peer generated at startup, which reveals a restart.
     pub(crate) incarnation: u64,
     /// The node that opened the connection.
     pub(crate) initiator: PeerId,

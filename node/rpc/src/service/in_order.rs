@@ -19,7 +19,8 @@ use crate::service::one_page::OnePage;
 
 /// The result of one read of the logs.
 pub(crate) struct LogPage {
-    /// The alert records, in order for each patient, limited to one push.
+    /// The audit records with alert changes, in order for each patient. Limited to what one push to
+    /// a subscriber carries.
     pub(crate) found: Vec<AlertRecord>,
     /// Whether the logs were read to their ends.
     pub(crate) is_at_end: bool,
@@ -50,8 +51,8 @@ pub(crate) async fn read_log_page(
             let indices = at[shard]..ends[shard].min(at[shard].saturating_add(left));
             let number = u16::try_from(shard).unwrap_or(u16::MAX);
             let (all, behind) = read_alert_records(snapshot, tenant, number, indices).await?;
-            // Records that must be read again do not count towards the limit; otherwise they would
-            // starve other shards.
+            // Records that are deferred below are added back to `left`. If they counted towards the
+            // limit, they would starve other shards.
             let started = std::mem::replace(&mut at[shard], behind);
             left -= behind - started;
             // Check the records concurrently, since the store may be remote. This is safe because

@@ -50,7 +50,7 @@ impl AlertFilter {
     }
 }
 
-/// One item to push.
+/// One alert change to push to the subscriber.
 pub(crate) struct AlertItem {
     patient: EntityId,
     change: LoggedAlertChange,
@@ -165,8 +165,9 @@ impl AlertSource {
         }
     }
 
-    /// Returns the items of a record that match the filter. The patient entity audits the access
-    /// (AUD-1). Nothing is sent if the patient's consent denies access or the alert is withheld.
+    /// Returns the alert changes of an audit record that match the filter. The patient entity
+    /// audits the access (AUD-1). Nothing is sent if the patient's consent denies access or the
+    /// alert is withheld.
     async fn items_of(&self, found: &AlertRecord) -> Result<Vec<AlertItem>, Failure> {
         if let Some(wanted) = &self.filter.patient
             && wanted.patient(&self.service, &self.caller, AuditAction::Read).await?

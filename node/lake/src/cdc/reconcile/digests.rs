@@ -97,7 +97,7 @@ struct TableDigests {
     excluded: BTreeSet<i64>,
 }
 
-/// The comparison of a range of partitions.
+/// The comparison of actual and expected rows for a range of hash partitions.
 pub(super) struct Comparison {
     partitions: Range<u16>,
     tables: BTreeMap<String, TableDigests>,
@@ -214,7 +214,8 @@ impl Differences {
         }
     }
 
-    /// Moves the changes of keys that differ into `pending`, where they replace earlier ones.
+    /// Selects the changes whose row keys need repair and moves them into `pending`, where they
+    /// replace earlier changes to the same keys.
     pub(super) fn select(&self, changes: Changes, pending: &mut Changes) {
         for (name, mut change) in changes {
             let Some(keys) = self.keys.get(&name) else { continue };

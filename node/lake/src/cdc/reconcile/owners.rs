@@ -1,4 +1,5 @@
-//! The entities of a range of partitions, kept current by following the audit logs.
+//! Lists the entities that reconciliation compares, grouped by hash partition (the leading bits of
+//! their pseudonymous key). The list is kept current by following the audit logs.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

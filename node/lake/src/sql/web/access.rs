@@ -23,7 +23,8 @@ use crate::sql::limits::DECISIONS_AT_ONCE_MAX;
 pub(super) struct Decisions {
     access: QueryAccess,
     index: Arc<Index>,
-    /// The permits of records with consents or security labels, by lake key.
+    /// The access decisions for records with consents or security labels, by pseudonymous patient
+    /// key.
     permits: BTreeMap<String, Permit>,
 }
 
@@ -150,9 +151,9 @@ impl Decisions {
         Ok(())
     }
 
-    /// Adds the patients with these pseudonymous keys to a disclosure. A key that belongs to no
-    /// record, such as that of an unknown member of a Group, is skipped because it has no audit
-    /// trail.
+    /// Adds the patients with these pseudonymous keys to the `Disclosure` that is audited for the
+    /// query. A key that belongs to no record, such as that of an unknown member of a Group, is
+    /// skipped because it has no audit trail.
     pub(super) async fn disclose(
         &self,
         api_state: &LakeApiState,

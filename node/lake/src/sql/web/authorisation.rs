@@ -44,7 +44,8 @@ pub(crate) fn needs_no_identity(caller: &Caller) -> bool {
 }
 
 impl LakeApiState {
-    /// Returns the policy resource through which a caller passed [`LakeApiState::check`].
+    /// Returns the policy resource, `query` or `research`, that granted the caller access in
+    /// [`LakeApiState::check`].
     pub(crate) fn granted_to(&self, caller: &Caller) -> EntityId {
         self.gateway.facility(if self.may_read(caller, DESK) { DESK } else { RESEARCH_DESK })
     }
@@ -82,7 +83,7 @@ impl LakeApiState {
         ))
     }
 
-    /// Returns the areas of the lake whose tables are hidden from the caller.
+    /// Returns the lake folders (areas) whose tables are hidden from the caller.
     pub(crate) fn hidden_areas(&self, caller: &Caller) -> Vec<String> {
         let is_nameless = needs_no_identity(caller);
         let may_audit = || self.may_read(caller, AUDIT_DESK);

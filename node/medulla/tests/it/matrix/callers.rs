@@ -80,7 +80,8 @@ impl Caller {
                 return (is_own_organisation || was_requested)
                     && matches!(kind, Kind::Key | Kind::Mrn);
             }
-            // Critical alerts stay visible under the label V (decision 020).
+            // Critical alerts stay visible despite the security label `V` (very restricted). See
+            // `deploy/decisions/020-access-control.md`.
             Source::Alerts if patient == Vip && matches!(kind, Kind::Key | Kind::Alert) => {
                 return self.visible.contains(&Hiv)
                     && self.own.is_none()

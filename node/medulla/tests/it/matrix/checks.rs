@@ -147,7 +147,8 @@ pub(super) fn audit_trails(exchanges: &[Exchange<'_>], trails: &Trails) -> Vec<S
     violations
 }
 
-/// Checks that each principal's breach list contains all patients disclosed to that principal.
+/// Checks that each principal's breach list (the audit report of the patients that it accessed)
+/// contains all patients disclosed to that principal.
 pub(super) fn breach_lists(node: &Node, exchanges: &[Exchange<'_>]) -> Vec<String> {
     let mut shown: BTreeMap<&str, BTreeSet<Patient>> = BTreeMap::new();
     for exchange in exchanges {

@@ -12,7 +12,7 @@ const NO_DATA: u16 = 0x0101;
 const RESPONSE: u16 = 0x8000;
 const EVENT_REPORT: u16 = 0x0100;
 
-/// The data set of an image. Its 32 by 1 pixels are a marker too.
+/// The data set of an image. The bytes of its 32 by 1 pixels also spell a marker string.
 pub(super) const IMAGE: &str = "00080016=1.2.840.10008.5.1.4.1.1.7|00080018=<instance>|\
     00080020=20260102|00080060=OT|00081030=<image>|00100010=<name>^Ines|00100020=<mrn>|\
     00100021=urn:example:mrn|00100030=19610504|00100040=F|0020000D=<study>|0020000E=<series>|\

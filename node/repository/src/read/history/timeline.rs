@@ -248,7 +248,7 @@ struct Rows<'a> {
 }
 
 impl Rows<'_> {
-    /// Returns the position of the next row and the index of the list that contains it.
+    /// Returns the position of the next row, and the index of its resource type in `by_type`.
     async fn next(&mut self) -> Result<Option<(HistoryCursor, usize)>, SubmitError> {
         let mut next: Option<(HistoryCursor, usize)> = None;
         for (at, (_, rows)) in self.by_type.iter_mut().enumerate() {

@@ -23,7 +23,8 @@ pub(super) const WHOLE_TYPE: u8 = 255;
 pub(super) const BY_DATE: u8 = 254;
 /// The access path that follows `BY_DATE` and covers the resources without a date.
 pub(super) const UNDATED: u8 = 253;
-/// The access path over the records to which scopes confine the search.
+/// The access path that reads only the patient records that the caller's SMART `patient/` scopes
+/// allow.
 pub(super) const CONFINED: u8 = 252;
 /// The highest rank of a condition that identifies individual resources. Conditions with a lower
 /// rank are more selective and are tried first.
@@ -50,7 +51,7 @@ fn ranked(condition: &Condition) -> Option<u8> {
 }
 
 impl SearchLoader<'_> {
-    /// Returns the number and the streams of the best access path.
+    /// Chooses the best access path, and returns its identifying number and its candidate streams.
     pub(super) async fn best_access_path(
         &self,
         resource_type: &'static str,
@@ -168,7 +169,8 @@ impl SearchLoader<'_> {
         Ok(found.map(|found| self.rows(resource_type, found, going)))
     }
 
-    /// Returns streams over the rows of the lookups and the overflow rows of their parameters.
+    /// Returns a candidate stream for each lookup. Also adds a stream over each parameter's
+    /// overflow rows, which list the resources with too many values to index individually.
     pub(super) fn rows(
         &self,
         resource_type: &'static str,
@@ -211,8 +213,9 @@ impl SearchLoader<'_> {
             if codes.len() >= CODES_TOGETHER_MAX {
                 return Ok(None);
             }
-            // Widen the range only by the shortest period class. Observations with longer periods
-            // are found through their row in the period index.
+            // Rows are sorted by start time, so scan from earlier by the maximum length of the
+            // shortest periods (class 0 of `period_class`). Observations with longer periods are
+            // found through their row in the period index.
             let (from, to) = within;
             let within = (from.saturating_sub(resource_index::class_micros_max(0)), to);
             found.extend(codes.into_iter().map(|code| {

@@ -88,7 +88,8 @@ pub(crate) struct SearchLoader<'a> {
     people: Mutex<BTreeMap<EntityId, Option<Arc<VisiblePerson>>>>,
     read: Mutex<BTreeMap<(String, String), Found>>,
     looked_at: AtomicUsize,
-    /// The time range that the main date of every match must overlap.
+    /// The time range that every match's main date (the date parameter that orders its type) must
+    /// overlap.
     pub(super) dates: (i64, i64),
     /// Whether the query includes a full-text search (`_text` or `_content`).
     pub(super) reads_texts: bool,
@@ -236,8 +237,8 @@ impl<'a> SearchLoader<'a> {
 
     /// Returns whether the caller may read a device's or facility's resources of a type. This is
     /// checked while loading, so that the total does not count resources that are later omitted
-    /// from the entries. The entity's state need not be loaded, because its policy facts do not
-    /// depend on it.
+    /// from the entries. The entity's state need not be loaded, because the policy inputs follow
+    /// from the entity id alone.
     fn is_open(&self, owner: &EntityId, resource_type: &str) -> bool {
         let Searcher { gateway, caller, .. } = self.searcher;
         let is_facility = owner.kind() == EntityKind::Facility;

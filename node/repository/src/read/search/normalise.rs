@@ -224,8 +224,8 @@ pub(super) async fn records_of(
     Ok(keys)
 }
 
-/// Returns the time range that the main date of every match must overlap. It is unbounded unless
-/// the query is for a single type.
+/// Returns the time range that every match's main date (the date parameter that orders its type)
+/// must overlap. It is unbounded unless the query is for a single type.
 pub(super) fn dates(query: &Query) -> (i64, i64) {
     let all = (i64::MIN, i64::MAX);
     let [only] = query.types[..] else { return all };

@@ -25,7 +25,8 @@ use crate::backfill::ensure_encounters;
 use crate::identifier;
 use crate::search_index::{is_parameter_indexed, main_date};
 
-/// The period class of about a month. Longer periods are found through the period index.
+/// The index groups periods into classes by length (see `period_class`). This class covers up to
+/// about a month. Longer periods are found through the period index.
 const CLASS_OF_A_MONTH: u8 = 5;
 /// Number of items read from a record at a time.
 const ITEMS_AT_ONCE: usize = 100;

@@ -32,7 +32,8 @@ pub(super) enum CandidateCheck {
     /// The latest version must have the row's position as its clinical time, and must have been
     /// recorded at the given time.
     Recorded(Timestamp),
-    /// The resource must be at this version and have no value for the main date of its type.
+    /// The resource must be at this version and have no value for the date parameter that orders
+    /// its type.
     Undated(u64),
 }
 
@@ -102,8 +103,8 @@ impl Stream {
                         CandidateCheck::Undated(version)
                     }
                     (Some(StoredAs::Version(version)), _) => CandidateCheck::Version(version),
-                    // A recorded observation always has a date, so use a version that never
-                    // matches.
+                    // An observation stored as a journal event always has a date, so it must fail
+                    // the `Undated` check. Use a version that never matches.
                     (Some(StoredAs::Recorded(_)), CandidateCheck::Undated(_)) => {
                         CandidateCheck::Undated(u64::MAX)
                     }

@@ -25,7 +25,7 @@ fn is_active_appointment(appointment: &Value) -> bool {
     booking::is_active(text(appointment, "status"))
 }
 
-/// Returns the local references to the given resource types, as `Type/id`.
+/// Returns the references to resources of the given types on this server, as `Type/id`.
 fn local(references: impl Iterator<Item = Value>, types: &[&str]) -> BTreeSet<String> {
     let local = references.filter_map(|reference| match Reference::from_value(&reference)? {
         Reference::Local { resource_type, id } if types.contains(&resource_type) => {

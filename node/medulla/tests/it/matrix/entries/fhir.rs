@@ -112,7 +112,8 @@ fn terminology() -> Vec<Entry> {
     entries.flatten().collect()
 }
 
-/// The stored jobs belong to the caller `labelled`.
+/// Entries for the existing exports and asynchronous responses. The caller named `labelled` started
+/// them, so only that caller may access them.
 fn jobs() -> Vec<Entry> {
     let of = |method: &str, route: &str, id: &str| {
         http(method, route).at(&route.replace("{id}", id)).only(&["labelled"])

@@ -27,7 +27,8 @@ fn sources() -> Vec<Entry> {
         get("/api/v1/sources"),
         with("LAB%7CNORTH", get("/api/v1/sources/{source}")),
         with("unused", post("/api/v1/sources/{source}", "{'silent_after_minutes':60}")).writes(),
-        // The operator learns the key of the message's patient (decision 020).
+        // A dry run reveals the record key of the message's patient to the operator. See
+        // `deploy/decisions/020-access-control.md`.
         post("/api/v1/sources/try", &message)
             .header("content-type: text/plain")
             .reads(Source::Quarantine),
