@@ -9,6 +9,20 @@ import judge
 # Of patients with the outcome: figures of fewer mislead, and may tell who they are.
 GROUP_EVENTS_MIN = 10
 AGES = ((16, 49), (50, 64), (65, 79), (80, 200))
+# The input and its description, for features that have no time window.
+PLAIN_FEATURES = {
+    "news2": ("NEWS2", "score at the time of the prediction"),
+    "years": ("patient's age", "age in years"),
+    "hours": ("length of stay", "hours since the stay began"),
+}
+WINDOW_FEATURES = {
+    "last": "latest value",
+    "change": "latest minus earliest value",
+    "minimum": "lowest value",
+    "maximum": "highest value",
+    "age": "time since the latest measurement",
+    "count": "number of measurements",
+}
 NOT_FOR = """The model must not be used to make decisions about a patient, to raise alarms, or to
 prioritise patients. The results do not apply to patients who are younger than 16 or pregnant, or to
 other hospitals, wards or years. A low predicted probability is not a reason to observe a patient
@@ -69,6 +83,21 @@ def by_group(data, forecasts, chances):
     return lines
 
 
+def feature_table(definitions):
+    """Returns a table that describes the model's features, with one row per input."""
+    inputs = {}
+    for kind, *window in definitions:
+        if window:
+            measure, hours = window
+            name = measure.replace("-", " ")
+            text = f"{WINDOW_FEATURES[kind]} in the past {hours} hours"
+        else:
+            name, text = PLAIN_FEATURES[kind]
+        inputs.setdefault(name, []).append(text)
+    rows = [f"| {name} | {'; '.join(texts)} |" for name, texts in inputs.items()]
+    return ["| input | features |", "|---|---|", *rows]
+
+
 def paragraph(*sentences):
     """Lines of a width that can be read, and a blank one."""
     return [*textwrap.wrap(" ".join(sentences), 118, break_on_hyphens=False), ""]
@@ -79,9 +108,7 @@ def write(about, data, forecasts, chances, result):
     patients, ill = len(data.patients), int(data.has_event.sum())
     every = "hour" if about["every"] == 1 else f"{about['every']} hours"
     lines = [f"# Model card: {about['name']}", ""]
-    lines += paragraph(
-        f"Predicted outcome: {about['outcome']}, within {about['within_hours']} hours."
-    )
+    lines += paragraph(f"Predicted outcome: {about['outcome']}, {about['horizon']}.")
     lines += [f"**{about['verdict']}**", "", "## Evaluation data", ""]
     lines += paragraph(about["source"])
     lines += paragraph(
@@ -104,7 +131,6 @@ def write(about, data, forecasts, chances, result):
         "the outcome.",
     )
     lines += [*by_group(data, forecasts, chances), "", "## Input features", ""]
-    features = [" ".join(map(str, one)) + " h" * (len(one) > 1) for one in data.definitions]
-    lines += paragraph(", ".join(features) + ".")
+    lines += [*feature_table(data.definitions), ""]
     lines += ["## Restrictions on use", ""]
     return "\n".join([*lines, *paragraph(NOT_FOR)])

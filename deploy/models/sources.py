@@ -186,4 +186,12 @@ def describe(options):
     return words[kind]
 
 
+def describe_horizon(options):
+    """Returns the period in which the outcome is predicted to occur, for the model card."""
+    # This data set has no time of death, so its label covers the whole hospital stay.
+    if (options.source, options.outcome) == ("mortality2012", "labels"):
+        return f"at any time in the stay, predicted from the first {RECORD_HOURS} hours"
+    return f"within {options.within} hours"
+
+
 SOURCES = {"lake": own, "sepsis2019": sepsis2019, "mortality2012": mortality2012}

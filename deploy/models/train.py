@@ -4,7 +4,7 @@
     python3 train.py sepsis2019 FOLDER --within 6 --out NEW_FOLDER
 
 It writes `model.trees` for the product and `card.md` for those who decide. The same data give the
-same bytes. README.md beside this file explains the options.
+same bytes. deploy/docs/guides/model-training.md explains the options.
 """
 
 import argparse
@@ -105,6 +105,7 @@ def main():
         "status": options.status,
         "within_hours": options.within,
         "outcome": sources.describe(options),
+        "horizon": sources.describe_horizon(options),
         "years_min": study.YEARS_MIN,
         "data": digest,
         "every": options.every,
