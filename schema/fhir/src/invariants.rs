@@ -167,7 +167,8 @@ fn condition(report: &mut ProblemList, map: &Fields, path: &ElementPath<'_>) {
     demand(report, path, "con-5", !(in_error && has(map, "clinicalStatus")));
     let abated = map.keys().any(|key| key.trim_start_matches('_').starts_with("abatement"));
     let over = clinical.iter().any(|code| matches!(*code, "inactive" | "resolved" | "remission"));
-    // Reject only a contradiction. An abatement without a status is plausible.
+    // Reject an abatement only if `clinicalStatus` says that the condition is still active. An
+    // abatement without any `clinicalStatus` is plausible, so it is accepted.
     demand(report, path, "con-4", !(abated && !clinical.is_empty() && !over));
 }
 

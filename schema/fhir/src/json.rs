@@ -31,8 +31,8 @@ pub(crate) fn parse(bytes: &[u8], limits: &FhirLimits) -> Result<Value, FhirErro
         ParseError::OverBudget(over) => FhirError::from(over),
         ParseError::Syntax(error) => syntax(not_json(&error)),
     })?;
-    // serde_json keeps only the last of duplicate names, so a parsed value with fewer members than
-    // the text has names reveals a duplicate.
+    // serde_json keeps only the last of duplicate properties. If the parsed value has fewer
+    // properties than were counted in the text, the text contained a duplicate.
     if members(&value) != shape.names {
         return Err(duplicate_name_error(text));
     }

@@ -20,7 +20,7 @@ const ORDINAL: &str = "http://hl7.org/fhir/StructureDefinition/ordinalValue";
 pub struct Form {
     /// The items, by link id.
     pub items: BTreeMap<String, FormItem>,
-    /// Whether the Questionnaire has an observation extraction rule on any element.
+    /// Whether any element of the Questionnaire has the SDC observation extraction extension.
     pub has_extraction_rules: bool,
 }
 
@@ -32,7 +32,7 @@ pub struct FormItem {
     pub text: String,
     /// The UCUM unit of a numeric answer; may be empty.
     pub unit: String,
-    /// Whether the extraction rules select this item.
+    /// Whether the answers to this question are to be extracted as Observations.
     pub is_extracted: bool,
     /// The points for each answer code.
     points: BTreeMap<String, Decimal>,
@@ -97,7 +97,8 @@ impl Form {
         form
     }
 
-    /// Returns the extraction rule that an element specifies for itself and its descendants.
+    /// Returns whether an element's SDC extension turns observation extraction on or off for the
+    /// element and its descendants, or `None` if it has no such extension.
     fn extraction_rule(&mut self, element: &Value) -> Option<bool> {
         let in_code = || list(element, "code").iter().find_map(|code| extension(code, EXTRACT));
         let extension = extension(element, EXTRACT).or_else(in_code)?;

@@ -165,9 +165,9 @@ fn close_open_connections(encounter: &mut Value) {
     }
 }
 
-/// Advances the status when the first participant joins, when both sides have joined, and when the
-/// visit ends. Leaving does not end the visit, because the participant may rejoin. The visit starts
-/// with the first connection, regardless of the planned time.
+/// Advances the status when the first participant joins, when both patient and staff have joined,
+/// and when the visit ends. Leaving does not end the visit, because the participant may rejoin. The
+/// visit starts with the first connection, regardless of the planned time.
 fn advance(encounter: &mut Value, attendance: &Attendance) {
     let before = text(encounter, "status").to_owned();
     let begins = participants(encounter).iter().filter_map(|one| connection(one).from);

@@ -1,5 +1,6 @@
-//! Builds resources from a message: finds the segment groups of each map, derives their identifying
-//! names and evaluates the elements.
+//! Builds FHIR resources from a message. For each resource map, it finds the segment groups (such
+//! as an ORC with its OBR), derives the keys that identify their resources in later messages, and
+//! evaluates the mapping rules.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,7 +96,8 @@ impl Maps {
 }
 
 impl<'r, 'm> ResourceMapper<'r, 'm> {
-    /// Finds the segment groups of a map and derives their identifying names.
+    /// Finds the segment groups to which a map applies, and derives the keys (`DraftName`s) that
+    /// identify each group's resource in later messages.
     fn collect_groups(&mut self, map: &'r ResourceMap, segments: &[Segment<'m>]) {
         let found = groups_of(segments, &map.begins);
         let Some((first, _)) = found.first() else { return };
@@ -144,7 +146,7 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
         }
     }
 
-    /// The segments from which the rules of the groups take values.
+    /// Returns the name and sequence number of every segment that a mapping rule reads.
     fn read_by_rules(&self, segments: &[Segment<'m>]) -> BTreeSet<(SegmentName, usize)> {
         let mut read = BTreeSet::new();
         for group in &self.groups {
@@ -210,8 +212,9 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
                 (Weight::Constant | Weight::Stated, value) => drop(stated.insert(name, value)),
             }
         }
-        // A message that only updates an order does not specify what was ordered. If the group has
-        // only its opening segment, the alternative map (`or`) is therefore evaluated as well.
+        // A message that only updates an order may not say what was ordered, so the resource type
+        // is uncertain. If the group has only its opening segment, such as a lone ORC, also build
+        // the resource of the alternative map (`or`).
         let is_only_opened = map.begins.iter().skip(1).all(|name| !group.index.contains_key(name));
         let otherwise = self.maps.resources.iter().find(|other| other.name == map.or);
         let otherwise = otherwise.filter(|_| is_only_opened).map(|other| {
@@ -226,7 +229,7 @@ impl<'r, 'm> ResourceMapper<'r, 'm> {
             numbers: self.names(map, &scope),
             apart: map.apart.chunks(1).filter_map(|rule| self.first_text(rule, &scope)).collect(),
             // A rejected change (`UX`) is treated as a change, because it can name a different drug
-            // or service from the stored item.
+            // or service from the stored order.
             action: if is_refusal && control == "UX" { Action::Change } else { self.action(group) },
             is_refusal,
             position: group.opens.position(),

@@ -42,7 +42,7 @@ pub(crate) enum Times {
     Single,
     /// Once for every value found.
     All,
-    /// Once, under a label that is used only within maps.
+    /// One list item with a label, as in `identifier[placer]`. The label is not in the output.
     Named(String),
     EachSegment(Path),
     EachRepetition(Path),

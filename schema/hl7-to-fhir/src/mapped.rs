@@ -18,12 +18,13 @@ pub struct Mapped {
     pub read: BTreeSet<(SegmentName, usize)>,
 }
 
-/// The effect that a message requests for an item, from its order control or action code.
+/// The effect that a message requests for an order or other resource, from its order control or
+/// action code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// The item is new.
+    /// The resource is new.
     Create,
-    /// An existing item is changed, possibly including its code.
+    /// An existing resource is changed, possibly including its code.
     Change,
     /// Anything else, such as a cancellation or a status report.
     Other,
@@ -47,18 +48,19 @@ impl Action {
 pub struct MappedResource {
     /// For example `ServiceRequest`.
     pub resource_type: String,
-    /// The names that identify the resource in later messages, the preferred one first.
+    /// The keys, such as order numbers, that identify the resource in later messages. The preferred
+    /// key is first.
     pub names: Vec<DraftName>,
-    /// The same names as in `names`, without the suffix that distinguishes items that share a
-    /// number within one message.
+    /// The keys in `names`, without the suffix that is added when several resources in one message
+    /// have the same identifier.
     pub numbers: Vec<DraftName>,
-    /// The values of the map's `apart` rules, which distinguish two items with the same identifier
-    /// in one message.
+    /// The values of the map's `apart` rules, which distinguish two resources with the same
+    /// identifier in one message.
     pub apart: Vec<String>,
     /// The requested effect.
     pub action: Action,
     /// Whether the message rejects a request and repeats its content. In that case, only the status
-    /// is applied to a stored item.
+    /// is applied to the stored resource.
     pub is_refusal: bool,
     /// The position of the first segment of the resource's group.
     pub position: MessagePosition,
@@ -72,15 +74,16 @@ pub struct MappedResource {
     pub ended: Vec<String>,
     /// Whether the mapped data only updates an existing resource and never creates one.
     pub is_change: bool,
-    /// A reference to the corresponding entry in the site's directory.
+    /// A reference to the corresponding entry in the site's directory of shared resources, such as
+    /// practitioners and locations.
     pub is: Option<String>,
-    /// An alternative resource to use instead, if one is already stored under one of the
-    /// alternative's names.
+    /// The resource that the alternative map (`or`) produced. It is used instead of this one if a
+    /// stored resource matches one of its `names`.
     pub otherwise: Option<Box<Self>>,
 }
 
 impl std::fmt::Debug for MappedResource {
-    /// Omits the names, because they may contain diagnosis codes (PHI-1).
+    /// Omits the identifying keys, because they may contain diagnosis codes (PHI-1).
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "{} of {}", self.resource_type, self.position)
     }

@@ -59,11 +59,13 @@ pub(crate) struct ResourceMap {
     pub(crate) when: Vec<Vec<Condition>>,
     /// The identifiers that match the resource in later messages, each with its kind.
     pub(crate) names: Vec<(String, Vec<Rule>)>,
-    /// The name of the enclosing map. Its group supplies the segments that this map's group lacks.
+    /// The name of the map whose segment group encloses this map's group. A segment that is missing
+    /// from the inner group is looked up in the enclosing one.
     pub(crate) within: String,
-    /// Rules that distinguish two items with the same identifier in one message.
+    /// Rules that distinguish two resources with the same identifier in one message.
     pub(crate) apart: Vec<Rule>,
-    /// Rules that yield a reference to the corresponding directory resource.
+    /// Rules that yield a reference to the corresponding entry in the site's directory of shared
+    /// resources, such as practitioners and locations.
     pub(crate) is: Vec<Rule>,
     /// Whether the map only updates existing resources.
     pub(crate) is_change: bool,

@@ -12,7 +12,7 @@ use crate::rule::{Condition, Path, SegmentFilter};
 /// Segments by name, in message order within each name.
 pub(crate) type Index<'m> = BTreeMap<SegmentName, Vec<Segment<'m>>>;
 
-/// The notes that follow each segment, keyed by its name and sequence number.
+/// The notes that follow each segment, keyed by that segment's name and sequence number.
 pub(crate) type Notes<'m> = BTreeMap<(SegmentName, usize), Vec<Segment<'m>>>;
 
 /// Segments that belong to the preceding segment.
@@ -31,14 +31,15 @@ pub(crate) struct Scope<'s, 'm> {
     pub(crate) range: Range<usize>,
 }
 
-/// A selection of segments, or one field repetition, that hides all others of the same name.
+/// The segments or field repetition from which the current FHIR list item is built. The item's
+/// rules see only these, and not other segments of the same name or other repetitions.
 #[derive(Clone)]
 pub(crate) enum Narrowed<'m> {
     Segments(SegmentName, Vec<Segment<'m>>),
     Repetition(Segment<'m>, usize, FieldPart<'m>),
 }
 
-/// A matched part of the message, with its position.
+/// A field, component or subcomponent that a rule's path selected, with its position.
 #[derive(Clone, Copy)]
 pub(crate) struct FieldMatch<'m> {
     pub(crate) segment: Segment<'m>,

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::datatypes::human_name;
 
-/// Resolves the names in a message for a site.
+/// Resolves a message's assigning authorities, staff, locations and time zone for a site.
 pub trait SiteResolver {
     /// Returns the time zone of times without an offset.
     fn zone(&self) -> SourceZone;

@@ -301,7 +301,7 @@ impl<'m> Segment<'m> {
         self.span.name.is(name)
     }
 
-    /// Returns whether this segment only supplements the previous one, so that a following note
+    /// Returns whether this segment only supplements the previous one, so that a following NTE
     /// applies to that earlier segment.
     #[must_use]
     pub fn is_attached(&self) -> bool {

@@ -46,7 +46,7 @@ pub struct DecodeContext {
     pub received_at: Timestamp,
     /// The time zone for values without an offset.
     pub zone: SourceZone,
-    /// The sender's profile.
+    /// The sending system's settings, such as its default units and assigning authority names.
     pub profile: Arc<SourceProfile>,
 }
 
@@ -60,8 +60,8 @@ pub struct DecodedMessage {
     /// Warnings about content that was skipped or reinterpreted, at most
     /// [`crate::limits::WARNINGS_MAX`].
     pub warnings: Vec<Hl7Error>,
-    /// Assigning authorities for which the message gives both names, as in
-    /// `NORTH&1.2.276.0.76&ISO`.
+    /// Assigning authorities for which the message gives both the namespace id and the universal
+    /// id, as in `NORTH&1.2.276.0.76&ISO`.
     pub authorities: Vec<AuthorityNames>,
     /// The time zone used for the message's times that have no offset.
     pub zone: SourceZone,

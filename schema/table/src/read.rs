@@ -95,11 +95,11 @@ struct PartBuilder<'a> {
     head: &'a str,
     finished: PartList,
     open: Option<Part>,
-    /// The patient of the open part. `rows` counts its rows.
+    /// The patient of the `Part` that is being filled. `rows` counts the rows in that `Part`.
     person: Option<DraftName>,
     rows: usize,
-    /// The content fingerprint and row number of each Observation so far, keyed by its name and
-    /// status.
+    /// The content fingerprint and row number of each Observation so far, keyed by its identifying
+    /// key (`DraftName`) and status.
     observations: BTreeMap<Fingerprint, (Fingerprint, usize)>,
 }
 
@@ -149,7 +149,7 @@ impl<'a> PartBuilder<'a> {
         (self.person, self.rows) = (None, 0);
     }
 
-    /// Appends the text of a row to the open part, starting a new part if there is none.
+    /// Appends the text of a row to the `Part` that is being filled, starting one if there is none.
     fn append(&mut self, place: &str, text: &str) -> &mut Part {
         self.rows += 1;
         let part = self.open.get_or_insert_with(|| {
@@ -162,8 +162,8 @@ impl<'a> PartBuilder<'a> {
         part
     }
 
-    /// Adds a row. It is appended to the open part if it has the same patient and changes none of
-    /// that part's resources.
+    /// Adds a row. It joins the `Part` that is being filled if it has the same patient and changes
+    /// none of the resources already in that `Part`.
     fn add(&mut self, drafts: Vec<Draft>, place: &str, text: &str) {
         let person = drafts.iter().find(|draft| draft.resource_type() == "Patient");
         let person = person.map(|draft| draft.name.clone());

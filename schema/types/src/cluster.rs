@@ -165,12 +165,13 @@ pub struct ShardPlace {
     pub epoch: Epoch,
     /// The owner in that epoch; `None` while no node is available.
     pub owner: Option<NodeId>,
-    /// Whether the owner is serving requests. Until it is, requests wait at the edge.
+    /// Whether the owner is serving requests. Until it is, requests wait at the node that received
+    /// them.
     pub is_open: bool,
 }
 
-/// All shards in the order of their ranges, at one revision of the plan. The ranges cover the
-/// whole space and do not overlap.
+/// All shards in the order of their ranges, at one revision of the control plane's placement plan.
+/// The ranges cover the whole space and do not overlap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardMap {
     revision: u64,

@@ -1,4 +1,5 @@
-//! Device domain types: events, state and the notices that other entities send to a device.
+//! Device domain types: events, state and the notices (messages) that other entities send to a
+//! device.
 
 use std::collections::BTreeMap;
 
@@ -27,17 +28,18 @@ pub struct SampleSummary {
     pub provenance: Provenance,
 }
 
-/// Live batches whose timestamps lag the estimated device clock. They are either a backlog or the
-/// first batches after the clock was set back. Later batches determine which (DEV-3).
+/// A suspected backward jump of the device clock: batches that were not marked as buffered arrived
+/// with timestamps older than expected. Either they are a backlog or the clock was set back. Later
+/// batches determine which (DEV-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockStep {
-    /// The clock offset if the clock was set back, microseconds.
+    /// The new clock offset in microseconds, assuming that the clock was set back.
     pub offset_micros: i64,
-    /// Arrival of the first of these batches.
+    /// The arrival time of the first batch with unexpectedly old timestamps.
     pub since: Timestamp,
-    /// The earliest time assigned to one of their observations.
+    /// The earliest time assigned to an observation in the affected batches.
     pub earliest: Timestamp,
-    /// The latest time assigned to one of their observations.
+    /// The latest time assigned to an observation in the affected batches.
     pub latest: Timestamp,
     /// Whether these are the device's first batches, so that there is no earlier clock estimate.
     pub is_initial: bool,
@@ -46,7 +48,7 @@ pub struct ClockStep {
 /// Stored values of a device whose patient attribution must be re-evaluated (DEV-8).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reattribution {
-    /// The entity that stores them: a patient, or the device itself for unattributed values.
+    /// The entity that stores the values: a patient, or the device itself for unattributed values.
     pub holder: EntityId,
     /// Start of the measurement period, inclusive.
     pub from: Timestamp,
@@ -54,7 +56,8 @@ pub struct Reattribution {
     pub to: Timestamp,
     /// Values that the holder recorded before this time are not affected.
     pub recorded_since: Timestamp,
-    /// Correction of their times, microseconds; 0 unless the device clock was set back.
+    /// The shift to apply to the values' timestamps, in microseconds. It is 0 unless the device
+    /// clock was set back.
     pub shift_micros: i64,
     /// Paging cursor: only the holder's journal rows before this sequence number remain to be read.
     pub before_sequence: u64,
@@ -130,7 +133,7 @@ pub enum DeviceEvent {
         /// Replaces [`DeviceState::past_associations`].
         past_associations: Vec<(EntityId, Timestamp, Timestamp)>,
     },
-    /// A possible step of the device clock was detected, extended or resolved.
+    /// A suspected backward jump of the device clock was detected, updated or resolved.
     ClockStepNoted {
         /// Replaces [`DeviceState::clock_step`].
         step: Option<ClockStep>,
@@ -174,7 +177,7 @@ pub struct DeviceState {
     pub battery_percent: Option<u8>,
     /// Current versions of stored FHIR resources.
     pub resources: BTreeMap<ResourceKey, ResourceMeta>,
-    /// A possible step of the device clock that is not confirmed yet.
+    /// A suspected backward jump of the device clock that is not confirmed yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_step: Option<ClockStep>,
 }

@@ -1,4 +1,5 @@
-//! Facility domain types: events, state and the notices that other entities send to a facility.
+//! Facility domain types: events, state and the notices (messages) that other entities send to a
+//! facility.
 //!
 //! A facility is a hospital with units and beds, or a directory of shared FHIR resources
 //! (organisations, practitioners, medications) that belong to no patient.

@@ -91,13 +91,13 @@ pub mod patient_slot {
     pub const VALUES: u8 = 0;
     /// First of 40 slots for the timestamps of the latest values.
     pub const TIMES: u8 = 40;
-    /// First of 8 slots for the score minima, in the order of `ScoreModel::ALL`.
+    /// First of 8 slots for each score's lowest possible total, in the order of `ScoreModel::ALL`.
     pub const MINIMA: u8 = 80;
-    /// First of 8 slots for the score maxima.
+    /// First of 8 slots for each score's highest possible total.
     pub const MAXIMA: u8 = 88;
     /// First of 8 slots for the times at which the scores apply.
     pub const AS_OF: u8 = 96;
-    /// Bands: three bits for each model.
+    /// The risk band of each score model, three bits per model.
     pub const BANDS: u8 = 104;
     /// Registration, sex, class and the like; see [`flag`].
     pub const FLAGS: u8 = 105;

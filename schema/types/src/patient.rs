@@ -1,4 +1,5 @@
-//! Patient domain types: events, state and the notices that other entities send to a patient.
+//! Patient domain types: events, state and the notices (messages) that other entities send to a
+//! patient.
 
 mod alert;
 mod correction;
@@ -280,13 +281,13 @@ pub enum PatientEvent {
         /// id. The version number is the event's position in the journal.
         as_resource: bool,
     },
-    /// A model ran on changed inputs. Written by earlier releases; superseded by
+    /// A risk score was computed from changed inputs. Written by earlier releases; superseded by
     /// [`Self::ScoresRecorded`].
     ScoreRecorded {
         /// The score with its components.
         score: Score,
     },
-    /// Models ran on changed inputs.
+    /// Risk scores were computed from changed inputs.
     ScoresRecorded {
         /// The results, in the order in which they were computed.
         results: Vec<ScoreResult>,
@@ -415,11 +416,12 @@ pub enum PatientEvent {
         /// All remote monitoring plans of the retired record, if they changed.
         plans: Option<BTreeMap<ResourceKey, KeptPlan>>,
     },
-    /// A resource's effect on access to the record changed.
+    /// A resource's security labels or consent rules changed.
     ResourceMarked {
         /// The resource.
         resource: ResourceKey,
-        /// The new access marks. Empty if the resource no longer affects access.
+        /// The new security labels and consent rules. Empty if the resource no longer affects
+        /// access.
         marks: AccessMarks,
     },
     /// The remote monitoring plan defined by a resource changed.
@@ -454,7 +456,7 @@ pub struct PatientState {
     pub measures: Measures,
     /// The total number of observations recorded.
     pub observations_total: u64,
-    /// The current result of each model.
+    /// The current result of each risk score model.
     pub scores: Scores,
     /// Open alerts, one per condition.
     pub alerts: BTreeMap<AlertCondition, Alert>,
@@ -470,7 +472,8 @@ pub struct PatientState {
     pub links: BTreeMap<EntityId, Link>,
     /// The record that this one was merged into, and the time of the merge.
     pub merged_into: Option<(EntityId, Timestamp)>,
-    /// Access marks by resource. Resources that do not affect access are omitted.
+    /// Security labels and consent rules, by resource. Resources that do not affect access are
+    /// omitted.
     pub marks: BTreeMap<ResourceKey, AccessMarks>,
     /// The hourly NEWS2 trend.
     #[serde(default, skip_serializing_if = "Trend::is_empty")]
@@ -481,7 +484,8 @@ pub struct PatientState {
     /// Corrections that affected this record, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub corrections: Vec<Correction>,
-    /// The access marks of the other records in a merge. Not derived from this record's events.
+    /// The security labels and consents of the records that are merged with this one. They are
+    /// attached when the state is read and are not derived from this record's events.
     #[serde(skip)]
     pub merge_marks: AttachedMarks,
 }

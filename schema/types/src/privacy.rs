@@ -74,8 +74,8 @@ pub struct LabelledRecord {
     pub consents: Vec<Provision>,
 }
 
-/// [`MergeMarks`] as attached to a state when it is read. They are never stored or sent, and they
-/// are not part of the state: two states that differ only in them are equal.
+/// The [`MergeMarks`] (consents and labels of merged records) that are attached to a patient's
+/// state when it is read. They are never stored or sent, and are ignored when states are compared.
 #[derive(Debug, Clone, Default)]
 pub struct AttachedMarks(pub Option<Arc<MergeMarks>>);
 

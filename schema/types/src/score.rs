@@ -138,7 +138,7 @@ pub struct ScoreInput {
     pub observation: ObservationId,
 }
 
-/// Why a part of a score has no points.
+/// Why a parameter of a score has no points.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Missing {
     /// No value was ever observed.
@@ -185,9 +185,9 @@ pub struct Score {
     pub model_version: u16,
     /// The time at which the score applies: that of the latest observation that triggered it.
     pub as_of: Timestamp,
-    /// The lowest possible total, given the missing parts.
+    /// The lowest possible total, given the missing inputs.
     pub minimum: Decimal,
-    /// The highest possible total, given the missing parts. Equal to `minimum` if the score is
+    /// The highest possible total, given the missing inputs. Equal to `minimum` if the score is
     /// complete.
     pub maximum: Decimal,
     /// The band of `minimum`, so that alarms depend only on points that are certain.
@@ -197,7 +197,7 @@ pub struct Score {
 }
 
 impl Score {
-    /// Whether every part had a usable input.
+    /// Whether every parameter had a usable input.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.parts.iter().all(|part| part.points.is_ok())
@@ -220,7 +220,7 @@ impl Score {
     }
 }
 
-/// The result of a model without its parts, as stored in states and events. The parts are
+/// A score without its per-parameter breakdown, as stored in states and events. The breakdown is
 /// recomputed on request from the stored values and the model version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreResult {
@@ -230,21 +230,21 @@ pub struct ScoreResult {
     pub model_version: u16,
     /// The time at which the result applies.
     pub as_of: Timestamp,
-    /// The lowest possible total, given the missing parts.
+    /// The lowest possible total, given the missing inputs.
     pub minimum: Decimal,
-    /// The highest possible total, given the missing parts.
+    /// The highest possible total, given the missing inputs.
     pub maximum: Decimal,
     /// The band of `minimum`.
     pub band: Band,
-    /// Whether every part had a usable input.
+    /// Whether every parameter had a usable input.
     pub complete: bool,
     /// Whether the inputs are dated in the future; such results are kept apart from present ones.
     pub future_dated: bool,
 }
 
 impl ScoreResult {
-    /// Returns whether the result can be stored in a list of results: the mantissas of its totals
-    /// must fit in an `i32`.
+    /// Returns whether the storage encoding can represent the result: the mantissas of `minimum`
+    /// and `maximum` must fit in an `i32`.
     #[must_use]
     pub fn is_storable(&self) -> bool {
         [self.minimum, self.maximum].iter().all(|total| i32::try_from(total.mantissa()).is_ok())
@@ -360,8 +360,8 @@ impl<'de> Deserialize<'de> for Scores {
     }
 }
 
-/// Every parameter name that a stored part may carry; the wire format refers to them by position.
-/// Append only.
+/// Every parameter name that a stored `ScorePart` may carry; the wire format refers to them by
+/// position. Append only.
 pub const PARAMETERS: &[&str] = &[
     "respiratory-rate",
     "oxygen-saturation",

@@ -1,9 +1,9 @@
 //! Limits (LIM-1).
 
-/// The maximum number of resources per part, small enough for one transaction to store without
-/// delaying others.
+/// The maximum number of resources per `Part` (a group of resources that are stored together),
+/// small enough for one transaction to store without delaying others.
 pub(crate) const PART_DRAFTS_MAX: usize = 400;
-/// The maximum number of skipped items listed per part. Further items are only counted.
+/// The maximum number of skipped items listed per `Part`. Further items are only counted.
 pub(crate) const LEFT_MAX: usize = 100;
 /// The maximum number of users per file.
 pub(crate) const USERS_MAX: usize = 10_000;
@@ -18,9 +18,9 @@ pub(crate) const XML_DEPTH_MAX: usize = 16;
 pub(crate) const PROLOG_BYTES_MAX: usize = 1 << 20;
 /// The maximum size of one record in an export, including its children.
 pub(crate) const RECORD_BYTES_MAX: usize = 8 << 20;
-/// The size from which a part of an export ends at the next day boundary.
+/// The size from which a chunk of a split Apple Health export ends at the next day boundary.
 pub(crate) const EXPORT_PART_BYTES: usize = 2 << 20;
-/// The size at which a part of an export ends unconditionally.
+/// The size at which a chunk of a split Apple Health export ends, even within a day.
 pub(crate) const EXPORT_PART_BYTES_MAX: usize = 16 << 20;
 /// The maximum number of columns in a table.
 pub(crate) const COLUMNS_MAX: usize = 512;

@@ -169,8 +169,8 @@ pub struct RecordedMessage {
     pub message: Result<DeviceMessage, SkippedItem>,
 }
 
-/// Encodes a message in the recorder format, which includes its topic and the device that the topic
-/// names.
+/// Encodes an MQTT message for storage in a file, wrapped in a JSON object with its topic and the
+/// device that the topic names.
 #[must_use]
 pub fn record(topic: &str, device: Option<&str>, payload: &[u8]) -> Vec<u8> {
     let text = decoded(payload);
@@ -187,8 +187,9 @@ pub fn record_verbatim(topic: &str, device: Option<&str>, payload: &[u8]) -> Vec
     schema_conversion::strip_empty_json(recorded).to_string().into_bytes()
 }
 
-/// Unwraps a bare or recorder-format message from a file. Returns the text that identifies the
-/// message, the text to parse if that differs, and the device from its topic.
+/// Extracts a message from a file, where it is either bare or wrapped with its topic by `record`.
+/// Returns the text that identifies the message, the text to parse if that differs, and the device
+/// from its topic.
 fn unwrap_recorded<'a>(value: &'a Value, text: &str) -> (String, Option<String>, Option<&'a str>) {
     let is_recorded = value.get("topic").is_some();
     let device = value.get("device").and_then(Value::as_str);
@@ -246,7 +247,8 @@ impl<'a> MessageFile<'a> {
     }
 }
 
-/// Converts the messages in a file to parts, one or more per device.
+/// Converts the messages in a file to `Part`s (groups of resources that are stored together), one
+/// or more per device.
 pub(crate) fn read(bytes: &[u8], reading: &ConversionContext<'_>) -> Result<Vec<Part>, Refusal> {
     let mut by_device = BTreeMap::<String, Vec<Draft>>::new();
     let mut left = SkippedItems::default();

@@ -32,7 +32,7 @@ pub fn user_system(source: &str) -> String {
     system
 }
 
-/// The person that a part describes: the converted Patient and the reference to it.
+/// The person to whom a file's measurements belong: the converted Patient and the reference to it.
 #[derive(Debug, Clone)]
 pub(crate) struct Owner {
     pub(crate) draft: Draft,

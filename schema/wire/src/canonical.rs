@@ -27,7 +27,7 @@ const BYTES_OF_TAG: [u8; 256] = {
 
 /// Fills `out` with the canonical words of the message in `segment`: the root pointer, then the
 /// objects in pointer order, with trailing zero words removed. Returns `None` if the message needs
-/// the general path because it has far pointers or capabilities.
+/// the `capnp` crate's slower canonicalisation, because it has far pointers or capabilities.
 pub(crate) fn canonical(segment: &[u8], out: &mut Vec<u64>) -> Option<()> {
     out.clear();
     out.push(0);
@@ -193,7 +193,8 @@ fn pack_words(words: &[u64], out: &mut [u8], begin: usize) -> Option<usize> {
         let (tag, bytes) = (tag_of(*word), word.to_le_bytes());
         (*first, *place) = (tag, bytes);
         at += 1 + usize::from(BYTES_OF_TAG[usize::from(tag)]);
-        // Text and small numbers have zeros only at the end, so they need no compaction.
+        // Move the non-zero bytes to the front. This is skipped if all zero bytes are already at
+        // the end of the word, as in text and small numbers.
         if tag & tag.wrapping_add(1) != 0 {
             let mut length = 0;
             for byte in bytes {

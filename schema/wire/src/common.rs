@@ -246,8 +246,8 @@ pub(crate) fn read_provenance(
     })
 }
 
-/// Writes a code. The `code` field is set even if it is empty, because a list element must occupy
-/// space.
+/// Writes a code. The `code` field is set even if it is empty, because all-default list elements
+/// are encoded with zero size, and the decoder accepts only a limited number of those.
 pub(crate) fn write_code(mut builder: wire::code::Builder<'_>, code: &Code) {
     builder.set_code(code.code.as_str());
     put_text!(builder.set_system, code.system.as_str());

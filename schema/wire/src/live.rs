@@ -1,5 +1,6 @@
-//! The encoding of a live row: fixed slots of two or four bytes, each of which can be read without
-//! decoding the others. The slots are defined in `schema_types::live`.
+//! The encoding of a live row, the summary of an entity that live queries read. It has fixed slots
+//! of two or four bytes, each of which can be read without decoding the others. The slots are
+//! defined in `schema_types::live`.
 //!
 //! The layout is little-endian, with sizes in bytes: version (1), bitmap of present slots (16),
 //! bitmap of wide slots (16), base time in seconds since 1970 (8); then the present slots in order,

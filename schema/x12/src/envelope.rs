@@ -122,7 +122,7 @@ impl Set<'_> {
     }
 }
 
-/// A claim, member or payment with everything that it depends on.
+/// The segments of one claim, member or payment, with the loops that enclose it.
 pub(crate) struct Unit<'a> {
     pub(crate) set: &'a Set<'a>,
     /// The enclosing loops: sender, provider and subscriber.

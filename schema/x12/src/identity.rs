@@ -46,8 +46,8 @@ fn qualifiers(item: &Value) -> BTreeSet<&str> {
 }
 
 /// Returns whether two claims bill at least one service in common, or either lists no services. A
-/// corrected line may add a missing qualifier, but a line with a different qualifier is a different
-/// service.
+/// corrected line may add a missing modifier or tooth, but a line with a different one is a
+/// different service.
 fn share_service(one: &Value, other: &Value) -> bool {
     fn services(claim: &Value) -> BTreeMap<[&str; 2], BTreeSet<BTreeSet<&str>>> {
         let codes = ["/revenue/coding/0/code", "/productOrService/coding/0/code"];

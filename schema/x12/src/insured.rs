@@ -109,8 +109,9 @@ impl<'a> Insured<'a> {
             found.push(member_number(self.policy, self.payer));
         }
         found.extend(self.policy_name_identifier(self.policy));
-        // Payments often do not distinguish a dependent from the subscriber. Add the subscriber
-        // form of the identifier only if the first name differs from the subscriber's.
+        // Payments often list a dependent as if they were the subscriber. So that these still
+        // match, a dependent also gets the identifier that a subscriber of that name would have.
+        // This is safe only if the real subscriber has a different first name.
         let first = |party: Party<'_>| party.segment.at(4).to_uppercase();
         let holder = self.holder.map(first).unwrap_or_default();
         if !self.is_subscriber && !holder.is_empty() && holder != first(self.party) {

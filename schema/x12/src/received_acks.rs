@@ -8,7 +8,8 @@ use crate::envelope::Set;
 use crate::segment::Segment;
 use crate::segment_values::skipped_set_part;
 
-/// Returns a part that reports a TA1 rejection, or `None` if the interchange was accepted.
+/// Returns a conversion result (`Part`) that reports a TA1 rejection, or `None` if the interchange
+/// was accepted.
 pub(crate) fn interchange(ta1: &Segment<'_>) -> Option<Part> {
     if ta1.at(4) == "A" {
         return None;
@@ -20,8 +21,8 @@ pub(crate) fn interchange(ta1: &Segment<'_>) -> Option<Part> {
     Some(Part { place, left, ..Part::default() })
 }
 
-/// Returns a part that reports each transaction rejected by a 997 or 999, or `None` if there is
-/// none.
+/// Returns a conversion result (`Part`) that reports each transaction rejected by a 997 or 999, or
+/// `None` if there is none.
 pub(crate) fn group(set: &Set<'_>) -> Option<Part> {
     let (mut left, mut subject) = (Vec::new(), String::new());
     for segment in set.segments {

@@ -6,7 +6,7 @@ use schema_types::phi::Phi;
 
 use crate::envelope::Set;
 
-/// Builds a part that retains only the raw bytes of a skipped transaction.
+/// Builds a conversion result (`Part`) that retains only the raw bytes of a skipped transaction.
 pub(crate) fn skipped_set_part(set: &Set<'_>, left: SkippedItem) -> Part {
     let own = set.segments.get(1..).unwrap_or_default();
     let unit = crate::envelope::Unit { set, above: vec![], own };

@@ -38,8 +38,9 @@ pub(crate) fn read(context: &Context<'_>, parts: &mut PartList) {
     for level in &hierarchy.levels {
         let is_person = matches!(level.code, "22" | "23" | "PT");
         let (person, claims) = split_loops(level.segments, |segment| segment.name() == "TRN");
-        // Read a level that is not a person only if it has a status and no children. Otherwise its
-        // batch-level status is repeated for each claim in the batch.
+        // An HL level that is not a person, such as a provider, has the status of a whole batch.
+        // Read it only if it has an STC and no child levels, because child levels repeat that
+        // status for each claim.
         if !is_person && (level.has_children || find_by_name(level.segments, "STC").is_none()) {
             continue;
         }

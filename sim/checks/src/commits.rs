@@ -1,6 +1,6 @@
-//! Records the commits that the store applied: which node wrote under each shard and which node
-//! claimed it (OWN-1). The recorder implements the store trait, and the simulator inserts one
-//! between each node and its store.
+//! Records the commits that the store applied: which node wrote to each shard and which node
+//! claimed ownership of it (OWN-1). The recorder implements the store trait, and the simulator
+//! inserts one between each node and its store.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -38,8 +38,7 @@ pub struct CommitEntry {
 pub struct CommitWrites {
     /// The shards whose owner row is set, with the epoch and owner.
     pub claims: Vec<(ShardId, Epoch, String)>,
-    /// The shards whose audit log is appended to. These are the shards whose fence covers the
-    /// commit.
+    /// The shards whose audit log the commit appends to. The committing node must own them.
     pub shards: BTreeSet<ShardId>,
     /// The journal and audit rows that are set. These rows are written once and never change.
     pub appended: Vec<Bytes>,
@@ -85,7 +84,7 @@ impl CommitWrites {
         }
     }
 
-    /// Records that a key, or the first key of a range, loses its value.
+    /// Records that a key, or the first key of a range, is cleared or modified in place.
     fn record_removal(&mut self, key: &Bytes) {
         let is_of = |family| keys::open(family, key).is_ok();
         if is_of(Family::Journal) || is_of(Family::AuditLeaf) {

@@ -35,8 +35,8 @@ pub struct Durable {
     pub owners: BTreeMap<ShardId, (Epoch, String)>,
     /// The audit log of each shard.
     pub audit: BTreeMap<ShardId, AuditLog>,
-    /// The number of records in an audit report over all time, or `None` if no report was
-    /// requested.
+    /// The number of records that the product's audit report lists for an unlimited time range, or
+    /// `None` if no report was requested.
     pub reported: Option<usize>,
     /// Pending outbox messages to other entities, by sender and sequence.
     pub outbox: Vec<(EntityId, u64)>,
@@ -57,7 +57,7 @@ pub struct Durable {
 pub struct AuditLog {
     /// Rows as stored, by index.
     pub rows: Vec<(u64, Bytes)>,
-    /// The stored signed tree heads, by the tree size in their key. The Merkle tree edge that is
+    /// The stored signed tree heads, by the tree size in their key. The Merkle frontier that is
     /// stored after each head is omitted.
     pub heads: Vec<(u64, Bytes)>,
     /// The records that could be decoded, with their index.
@@ -196,8 +196,8 @@ impl Durable {
     }
 }
 
-/// Returns the content of a packed value, which is stored either inline or in chunks under its
-/// digest.
+/// Returns the content of a row value. Its first byte says whether the content follows inline or is
+/// stored in separate chunk rows, keyed by the digest that follows.
 async fn unpack(snapshot: &dyn Snapshot, value: &[u8]) -> Result<Vec<u8>, RowFault> {
     match value.split_first() {
         Some((0, content)) => Ok(content.to_vec()),

@@ -27,7 +27,7 @@ pub struct Evidence {
     pub commits_complete: bool,
     /// The injected faults and the nodes that they affect.
     pub faults: Vec<InjectedFault>,
-    /// The time at which the last temporary fault ended, or 0 in a run without faults.
+    /// The time of healing, when the last temporary fault ended. It is 0 in a run without faults.
     pub healed_at: Micros,
     /// The time at which the run ended. No sample or response is later.
     pub ended_at: Micros,
@@ -68,8 +68,8 @@ pub struct Evidence {
 pub struct AuditEvidence {
     /// The public keys that may sign tree heads, obtained outside the store.
     pub public_keys: Vec<[u8; 32]>,
-    /// Tree heads obtained outside the store (Raft state, files). Each must cover a prefix of its
-    /// log.
+    /// Anchors: copies of signed tree heads from outside the store (Raft state, files). Each must
+    /// match a prefix of its audit log.
     pub anchors: Vec<SignedTreeHead>,
     /// The time up to which every record must be covered by an anchor, by the writing node's clock,
     /// or `None` if that is not guaranteed.
@@ -118,10 +118,10 @@ pub struct NodeSample {
 pub struct AliveNode {
     /// The number of times that the node has started.
     pub starts: u64,
-    /// The recorded time at which the node became alive. A different time indicates a separate
-    /// period of being alive.
+    /// The time at which the node became alive. If it differs between two samples, the node was not
+    /// considered alive for the whole time between them.
     pub since: String,
-    /// Whether the node is being drained, a state that also has a recorded time.
+    /// Whether the node is being drained, which also changes `since`.
     pub is_draining: bool,
 }
 

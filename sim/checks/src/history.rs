@@ -60,14 +60,14 @@ pub enum OperationKind {
         /// The ADT event, as the gateway interprets the message.
         movement: Box<Movement>,
     },
-    /// Unmerges two records. Either of them may hold the link.
+    /// Unmerges two patient records. Either of them may be the survivor of the merge.
     Part {
         /// The other record.
         other: EntityId,
     },
     /// Any other change, which may turn out to have no effect.
     Change,
-    /// A strict read of the entity.
+    /// A linearizable read of the entity.
     Read,
 }
 

@@ -115,7 +115,8 @@ pub(crate) fn raw_key(key: &[u8]) -> Result<MessageDigest, RowFault> {
     Ok(MessageDigest(digest))
 }
 
-/// Returns a head row without the tree edge that is stored after the head.
+/// Returns an audit log's encoded signed tree head, without the Merkle frontier that follows it in
+/// the row.
 pub(crate) fn strip_tree_edge(value: &Bytes) -> Bytes {
     match SignedTreeHead::decode_first(value) {
         Ok((_, edge)) => value.slice(..value.len() - edge.len()),

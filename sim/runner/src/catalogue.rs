@@ -1,4 +1,5 @@
-//! The catalogue of planted bugs, embedded from `mutations/` at compile time.
+//! The catalogue of planted bugs: deliberate defects that the simulator must detect. It is embedded
+//! from `mutations/` at compile time.
 
 use serde::Deserialize;
 

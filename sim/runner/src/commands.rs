@@ -30,8 +30,8 @@ const SHRINK_RUNS_MAX: usize = 80;
 const TRACED_CPU_SECONDS_MAX: u64 = 300;
 /// A sweep of at least this many seeds must exercise every fault class.
 const FAULTED_SEEDS_MIN: u64 = 100;
-/// A sweep of at least this many seeds must also reach every required coverage mark. Some marks are
-/// reached only once in thirty seeds.
+/// A sweep of at least this many seeds must also reach every required coverage mark (a rare branch
+/// listed in `marks.toml`). Some marks are reached only once in thirty seeds.
 const MARKED_SEEDS_MIN: u64 = 300;
 
 /// The outputs that `reproduce` writes.
@@ -198,8 +198,8 @@ impl SweepTotals {
         println!("{summary:#}");
     }
 
-    /// Returns whether every fault class and required mark was seen, and prints those that were
-    /// not.
+    /// Returns whether every fault class and required coverage mark was seen, and prints those that
+    /// were not.
     fn check_coverage(&self, required: Vec<marks::RequiredMark>) -> bool {
         let classes: Vec<&str> =
             CLASSES.into_iter().filter(|class| !self.faults.contains_key(*class)).collect();

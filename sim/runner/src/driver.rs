@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 /// Duration of a checkpoint or upkeep step, in milliseconds.
 const UPKEEP_MS: u64 = 5;
 
-/// Steps stores in simulated time.
+/// Runs the stages of an embedded store's commit pipeline in simulated time.
 pub(crate) struct SteppedDriver {
     sync_micros: Arc<AtomicU64>,
 }

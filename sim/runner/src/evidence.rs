@@ -39,7 +39,8 @@ use crate::stores::{OWN_FOLDER, SERVED_FOLDER, Stores, open_encrypted};
 use crate::{journal, log};
 
 const SECOND: u64 = 1_000_000;
-/// Maximum age of a record that is not yet anchored, in simulated microseconds.
+/// The time within which an audit record must be covered by an anchor (a signed tree head saved
+/// outside the store), in simulated microseconds.
 const ANCHOR_MICROS_MAX: i64 = 6_000_000;
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
@@ -127,8 +128,8 @@ pub(crate) fn check_run(left: &RunRemains<'_>) -> RunVerdict {
     verdict
 }
 
-/// Returns whether any operation succeeded after healing. A trial without one proves nothing, even
-/// if all properties pass.
+/// Returns whether any operation succeeded after the faults ended. A component trial without one
+/// proves nothing, even if all properties pass.
 fn is_busy_after_healing(evidence: &Evidence) -> bool {
     evidence.history.iter().any(|operation| {
         matches!(operation.outcome, Outcome::Done(_))
@@ -263,8 +264,8 @@ fn collect_evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
     let read = read_operations(reads, &history, &durable);
     history.extend(read);
     history.extend(write_operations(&left.ledger.borrow().writes, &durable));
-    // Bounds are in simulated time, so a fast wall clock extends the timer allowance
-    // proportionally.
+    // Timers may fire up to `drain_micros` of simulated time late. An accelerated wall clock
+    // advances further in that time, so subtract the excess from the final wall time.
     let bounds = bounds(left.plan.topology);
     let ahead = u64::from(left.plan.wall_speed - 1) * bounds.drain_micros;
     let ahead = i64::try_from(ahead).unwrap_or(0);

@@ -1,9 +1,9 @@
-//! The custom `Hook` of a scenario, and the notes that its clients record.
+//! The custom `Hook` of a scenario, and the values that its clients record for its final check.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// A note recorded by a hook client.
+/// A value that a hook's client recorded during the run, for `Hook::check` to examine.
 #[derive(Debug, Clone, PartialEq)]
 pub struct HookNote {
     /// The client's number.
@@ -16,7 +16,7 @@ pub struct HookNote {
     pub value: Value,
 }
 
-/// The hook of a plan.
+/// The hook that a run uses, and its number of clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HookPart {
     pub(crate) name: String,

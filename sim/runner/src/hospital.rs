@@ -155,8 +155,8 @@ impl ClientPlan {
 #[derive(Default)]
 pub(crate) struct Ledger {
     pub(crate) operations: Vec<Operation>,
-    /// The indices of attempts that may never have been evaluated, although their message received
-    /// a response.
+    /// The indices of attempts that may never have reached their entity: the second and later
+    /// commands of a message that was acknowledged as a duplicate.
     pub(crate) unlooked: BTreeSet<usize>,
     pub(crate) answered: u64,
     pub(crate) reads: Vec<RecordedRead>,

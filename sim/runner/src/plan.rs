@@ -104,8 +104,8 @@ pub(crate) struct PlanOverrides {
     pub(crate) without: Vec<&'static str>,
 }
 
-/// Chooses the topology. Component trials are favoured because they are cheap and most bugs lie
-/// within one component.
+/// Chooses the topology. Trials of a single component are favoured because they are cheap and most
+/// bugs lie within one component.
 fn topology(rng: &SeededRng) -> Topology {
     match rng.below(32) {
         0..4 => Topology::Alone,

@@ -175,7 +175,7 @@ fn environment(context: &HostContext) -> Environment {
         clock: Arc::clone(&context.time) as Arc<dyn Clock>,
         rng: Arc::clone(&context.rng) as Arc<dyn schema_env::Rng>,
         network: Arc::clone(&context.network),
-        // A node's embedded store uses a separate driver.
+        // Run inline. The embedded store is run separately, by `SteppedDriver`.
         execution: Execution::Inline,
     }
 }
@@ -309,7 +309,7 @@ async fn sample_for_ever(node: &Node, context: &HostContext, seen: &SharedSample
         ticks.tick().await;
         let sampled = sample(node, context).await;
         let at = context.time.world_micros();
-        // The node's id is unknown until it has seen its own entry.
+        // There is no sample until the node has found its own id in the cluster's node list.
         let Some(sample) = sampled else { continue };
         let mut seen = seen.borrow_mut();
         seen.ids.insert(context.host, sample.node);

@@ -179,7 +179,8 @@ impl Stores {
         StoreConfig::Given(GivenStore(Arc::new(recorded)))
     }
 
-    /// Opens the row layer over a store's files, in the same way as a production store host.
+    /// Wraps an embedded store in the encryption layer if the run uses encryption, in the same way
+    /// as a production store host.
     async fn rows(
         &self,
         files: &Arc<EmbeddedStore>,
@@ -241,7 +242,7 @@ impl Stores {
     }
 }
 
-/// Opens the decrypting row layer over the files of an encrypted store.
+/// Opens the encryption layer over an encrypted store, so that rows are read as plaintext.
 pub(crate) async fn open_encrypted(
     files: Arc<dyn Store>,
     disk: Arc<dyn Disk>,

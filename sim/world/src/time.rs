@@ -82,8 +82,8 @@ impl HostTime {
         self.world_micros.load(Ordering::SeqCst).max(self.world_micros())
     }
 
-    /// Returns the start time of the current simulation step. Within a step, hosts access shared
-    /// memory in host order, regardless of their clocks.
+    /// Returns the start time of the current simulation step. Within a step, hosts run one after
+    /// another, so their clocks do not show the order in which they accessed shared memory.
     #[must_use]
     pub fn step_began_micros(&self) -> u64 {
         self.world_micros.load(Ordering::SeqCst)

@@ -211,7 +211,7 @@ impl World {
                 continue;
             }
             if host.incarnation > 0 {
-                // Open files are always closed when the process ends.
+                // Close the files that the previous process left open, however it ended.
                 restart_disk(&host.disk);
             }
             host.boot(self.seed, &self.net);

@@ -34,9 +34,10 @@ pub(super) fn is_misread(text: &str, charset: Charset) -> bool {
     }
 }
 
-/// Returns whether the bytes of a UTF-8 character decode to capital letters in a single-byte
-/// character set, as in `RÓŻA`. This is the only way such text is valid UTF-8 by chance. In
-/// lower-case words, the second byte would be a lower-case letter, a symbol or a control character.
+/// Returns whether the bytes of a UTF-8 character are capital letters in the single-byte `charset`,
+/// like `ÓŻ` in `RÓŻA`. Only upper-case text in such a character set is valid UTF-8 by chance. Real
+/// UTF-8 in a lower-case word has a second byte that reads as a lower-case letter, a symbol or a
+/// control character.
 fn reads_as_capitals(character: char, charset: Charset) -> bool {
     let mut buffer = [0; 4];
     let bytes = character.encode_utf8(&mut buffer).as_bytes();

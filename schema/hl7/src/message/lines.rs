@@ -40,8 +40,8 @@ struct SegmentLine<'t> {
     start: usize,
     /// Number of blank lines before this line.
     blank: usize,
-    /// Whether the line is preceded only by line feeds although the message uses a different
-    /// segment terminator. Such a line continues the previous text unless it is clearly a segment.
+    /// Whether the line follows a bare LF in a message whose segments end with CR or CRLF. Such a
+    /// line continues the previous text field unless it is clearly a segment.
     is_inner: bool,
 }
 

@@ -45,7 +45,8 @@ pub(super) fn text_of(element: &FieldPart<'_>) -> String {
         .unwrap_or_default()
 }
 
-/// Returns the LOINC code if there is one, else a code with a known measure, else the first code.
+/// Returns the LOINC code if there is one, else a code that maps to a `Measure`, else the first
+/// code.
 pub(super) fn preferred(codes: &[Code]) -> Option<&Code> {
     codes
         .iter()

@@ -41,7 +41,8 @@ fn sensitivity(restriction: &str) -> Option<&'static str> {
     })
 }
 
-/// The decoding state that applies to the following observations.
+/// The state carried from segment to segment while results are decoded: the current encounter and
+/// order, and the observations decoded so far.
 #[derive(Default)]
 pub(super) struct ResultContext<'m> {
     encounter: Option<EncounterId>,
@@ -305,7 +306,8 @@ enum ValueStatus {
     Absent(&'static str),
 }
 
-/// Turns an exact value into a bound if it is flagged as outside the instrument's scale.
+/// Turns an exact value into a "less than" or "greater than" value if its abnormal flag says that
+/// it is outside the instrument's scale.
 const fn bound_of(stated: Bound, abnormality: Abnormality) -> Bound {
     match (stated, abnormality) {
         (Bound::Exact, Abnormality::OffScaleLow) => Bound::Below,
@@ -391,8 +393,8 @@ impl<'m> ResultContext<'m> {
         &mut self.found[first..]
     }
 
-    /// Counts the codes that each order reports, so that a series is recognised from its first
-    /// value.
+    /// Counts in advance how often each OBR reports each code and sub-id, so that the first OBX of
+    /// a repeated measurement is already known to belong to a series.
     fn count(&mut self, segments: &[Segment<'m>]) {
         let mut index = 0;
         for segment in segments {

@@ -100,8 +100,8 @@ impl Decoder<'_> {
         quantity(value, bound, context)
     }
 
-    /// Parses an SN value (`comparator ^ number ^ separator ^ number`) as a number or a bound.
-    /// Ranges and ratios are stored as text.
+    /// Parses an SN value (`comparator ^ number ^ separator ^ number`) as a number with an optional
+    /// comparator. Ranges and ratios are stored as text.
     fn structured_number(&self, one: &FieldPart<'_>, context: &ValueContext<'_>) -> ResultValue {
         let [comparator, first, separator, second] =
             [1, 2, 3, 4].map(|component| one.component(component).value());

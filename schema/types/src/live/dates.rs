@@ -1,4 +1,4 @@
-//! Birth dates as live rows store them, and ages.
+//! Packed birth dates for the rows that live queries read, and age calculation.
 
 /// Packs a date into a slot value that sorts chronologically and needs no calendar arithmetic.
 /// Returns `None` if the year is outside 0 to 9999, or the month or day is out of range.

@@ -17,7 +17,8 @@ pub(super) enum CodeProperty {
 /// A unit in which a measure is reported.
 pub(super) struct CustomaryUnit {
     pub(super) unit: &'static str,
-    /// The property of the codes intended for this unit, if the measure's units differ in property.
+    /// The LOINC property (mass or substance concentration) that this unit belongs to. Set only if
+    /// the measure has units of both kinds.
     pub(super) property: Option<CodeProperty>,
     /// The interval of values possible in a living person, in tenths of this unit.
     pub(super) living: (i64, i64),

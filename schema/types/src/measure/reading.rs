@@ -106,8 +106,8 @@ impl Measure {
         }
     }
 
-    /// Returns whether a range sent without a unit may be in `unit`. It may if it fits `unit`, or
-    /// if it fits none of the measure's customary units.
+    /// Returns whether a reference range sent without a unit can be assumed to be in `unit`. It can
+    /// if its bounds are typical for `unit`, or are typical for none of the measure's units.
     pub(crate) fn may_be_range_in(self, unit: &str, range: ReferenceRange) -> bool {
         reporting_convention(self).is_none_or(|convention| {
             let fits = |unit: &str| convention.fits(self, unit, range);

@@ -79,7 +79,7 @@ pub struct Alert {
     pub acknowledged_by: Option<PrincipalId>,
     /// Whether the triggering value was dated in the future.
     pub future_dated: bool,
-    /// The triggering value: a score's minimum or a measured value.
+    /// The triggering value: a score's lowest possible total, or a measured value.
     pub trigger: Decimal,
     /// The observation that triggered it.
     pub observation: Option<ObservationId>,
@@ -95,7 +95,7 @@ pub struct Alert {
     /// The reason for and duration of muting, if the alert is muted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub muted: Option<Mute>,
-    /// The ward's call list, in order. Empty if the ward has none.
+    /// The ward's escalation list: the recipients to notify, in order. Empty if the ward has none.
     #[serde(default, skip_serializing_if = "is_default")]
     pub call_list: Vec<CallStep>,
     /// The most recent notifications, oldest first.
@@ -152,7 +152,7 @@ pub enum CallWay {
     Pager,
 }
 
-/// A step of a call list.
+/// One step of a ward's escalation list: a recipient, a channel and a delay.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallStep {
     /// The minutes without a response after which this step is notified. The delay is longer for
@@ -208,7 +208,7 @@ pub enum AlertHandling {
     Unmuted,
     /// Immediate escalation to the next step was requested.
     Called,
-    /// The ward's call list was attached to the alert.
+    /// The ward's escalation list was attached to the alert.
     Listed {
         /// The steps, ordered by delay.
         steps: Vec<CallStep>,

@@ -14,9 +14,9 @@ pub const MISFILED: &str = "misfiled";
 /// The operation that a correction performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CorrectionKind {
-    /// Moves items to another patient.
+    /// Moves resources to another patient.
     Move,
-    /// Removes items without assigning them to another patient.
+    /// Removes resources without assigning them to another patient.
     Retract,
     /// Moves everything that some source messages contributed, including demographics.
     Split,

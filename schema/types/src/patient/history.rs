@@ -57,8 +57,9 @@ pub struct IncomingValue<'a> {
 
 impl IncomingValue<'_> {
     /// Returns whether the stored value `held` must be re-dated so that it sorts before this value.
-    /// Timestamps from a clock that was ahead are uncertain by that amount. Within that margin, a
-    /// value received later from a more accurate clock is treated as newer.
+    /// If the clock of its sender was ahead by some amount, its timestamp may be too late by as
+    /// much. A value that arrives later from a more accurate clock therefore counts as newer, even
+    /// if its timestamp is earlier by up to that amount.
     #[must_use]
     pub fn overtakes(&self, held: &MeasuredValue) -> bool {
         let uncertain_micros = held.clock_ahead_micros();
@@ -105,8 +106,8 @@ fn displace(series: &mut Series, value: &MeasuredValue) {
     }
 }
 
-/// Inserts a new value in order. Stored values that it overtakes, because their clocks were ahead,
-/// are first re-dated to just before it.
+/// Inserts a new value in order. Stored values that only appear newer because their sender's clock
+/// was ahead are first re-dated to just before the new value.
 pub fn insert_arriving(series: &mut Series, value: MeasuredValue) {
     displace(series, &value);
     insert_in_order(series, value);

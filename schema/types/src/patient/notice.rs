@@ -1,4 +1,4 @@
-//! Notices that other entities send to a patient entity.
+//! Notices: the messages that other entities send to a patient entity.
 
 use std::collections::BTreeMap;
 

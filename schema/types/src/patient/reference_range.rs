@@ -11,7 +11,7 @@ use crate::quantity::{Quantity, convert};
 /// The position of a value relative to its reference range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum RangeStanding {
-    /// Undetermined, because the value is itself only a bound.
+    /// Undetermined, because the value has a comparator, as in `<0.5`.
     #[default]
     Unknown,
     /// Below the range.
@@ -86,8 +86,8 @@ fn convert_range_to_value_unit<'a>(
     Some(StatedRange { low, high, is_open: range.is_open, unit })
 }
 
-/// Classifies a value against a range. If the value is a bound, classifies all the values that the
-/// bound allows.
+/// Classifies a value against a range. For a value with a comparator, such as `<0.5`, the result
+/// must be true of every number that it could stand for.
 fn classify_against_range(value: Decimal, bound: Bound, range: &StatedRange<'_>) -> RangeStanding {
     // No measure can be negative, so a lower bound of zero or less is ignored.
     let low = range.low.filter(|low| *low > Decimal::ZERO);

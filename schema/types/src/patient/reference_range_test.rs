@@ -55,7 +55,7 @@ fn value_is_classified_by_its_own_range() {
         (Measure::Potassium, "5.9 mmol/L", "3.5-5.1 kg", None),
         (Measure::Potassium, "5.9 mmol/L", "M: 3.5-5.1 F: 3.4-5.0", None),
         (Measure::Potassium, "5.9 mmol/L", "", None),
-        // Values that are only bounds.
+        // Values with a comparator.
         (Measure::Bilirubin, "<0.2 mg/dL", "0-1.2", Some(Within)),
         (Measure::Potassium, "<3.6 mmol/L", "3.5-5.1", Some(Unknown)),
         (Measure::Potassium, "<3.5 mmol/L", "3.5-5.1", Some(Below)),

@@ -1,4 +1,4 @@
-//! The concepts that are fixed and public, from `omop/concepts.tsv`.
+//! The built-in OMOP concepts from `omop/concepts.tsv`. Their ids are fixed and public.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;

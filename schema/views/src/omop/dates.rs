@@ -1,4 +1,4 @@
-//! Dates and times from resources, in the model's format.
+//! Dates and times from resources, in the OMOP format.
 
 use chrono::{DateTime, FixedOffset, NaiveDate, NaiveDateTime};
 

@@ -1,6 +1,6 @@
 //! Drug exposures: orders, administrations, dispenses, medication statements and immunisations.
 //!
-//! The model treats prescriptions as exposures, distinguished by type, so orders produce rows here
+//! OMOP treats prescriptions as exposures, distinguished by type, so orders produce rows here
 //! although HL7's guide omits them. An unknown end date is derived as in Themis issue 57: from the
 //! days of supply, or else 30 days for a prescription. `verbatim_end_date` contains the end date
 //! that the source specifies, if any.

@@ -11,7 +11,7 @@ use super::row::OmopRowBuilder;
 /// The maximum nesting depth of encounters. Deeper nesting is treated as a cycle.
 const PARTS_MAX: usize = 8;
 
-/// The field name prefixes of a table.
+/// The prefixes of the concept, start date and end date column names of an OMOP event table.
 struct Shape {
     table: &'static str,
     concept: &'static str,
@@ -38,7 +38,7 @@ const SHAPES: [Shape; 6] = [
 ];
 
 pub(super) struct Event {
-    /// The name from which the row id is derived.
+    /// The text that is hashed to derive the row id.
     name: String,
     /// The default table, used unless the vocabularies specify another.
     pub(super) table: &'static str,

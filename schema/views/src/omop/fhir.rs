@@ -8,7 +8,7 @@ use super::concepts::fixed_concept;
 use super::mapper::Context;
 use super::vocabulary::{Concept, Standard};
 
-/// The code systems that take priority, as in HL7's guide: the standard vocabularies of the model.
+/// The code systems that take priority, as in HL7's guide: the standard vocabularies of OMOP.
 const PREFERRED_SYSTEMS: [&str; 3] =
     ["http://snomed.info/sct", "http://www.nlm.nih.gov/research/umls/rxnorm", "http://loinc.org"];
 

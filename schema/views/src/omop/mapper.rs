@@ -29,9 +29,9 @@ pub struct Context<'a> {
     pub resources: &'a dyn Resources,
     /// The extraction date, used as the end date of ongoing encounters.
     pub extracted_on: Option<NaiveDate>,
-    /// Converts a time to the site's local time. The model has no time zones, so all rows must use
-    /// the same one. If unset, times are used as written, which is correct if all sources write
-    /// local time.
+    /// Converts a time to the site's local time. OMOP has no time zones, so all rows must use the
+    /// same one. If unset, times are used as written, which is correct if all sources write local
+    /// time.
     pub local: Option<&'a dyn Fn(DateTime<FixedOffset>) -> NaiveDateTime>,
 }
 

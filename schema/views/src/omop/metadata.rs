@@ -31,8 +31,8 @@ fn period(person_id: i64, first: &str, last: &str) -> Result<OmopRow, SkippedRow
     draft.finish()
 }
 
-/// The first and last date in each person's rows. The model derives observation periods from these
-/// when the source has none. A caller that already has the dates, such as a lake query, needs only
+/// The first and last date in each person's rows. OMOP derives observation periods from these when
+/// the source has none. A caller that already has the dates, such as a lake query, needs only
 /// [`observation_period`].
 #[derive(Debug, Default)]
 pub struct Periods(BTreeMap<i64, (String, String)>);

@@ -146,8 +146,9 @@ impl Numbers {
         Ok(entry.number)
     }
 
-    /// Resolves a row's encounter to a visit and a visit detail, which cannot be determined from
-    /// one resource alone.
+    /// If a row's `visit_occurrence_id` refers to a sub-encounter, replaces it with the top-level
+    /// visit and uses the sub-encounter as the default `visit_detail_id`. This needs the encounter
+    /// hierarchy, so it cannot be done while a single resource is mapped.
     fn find_visit(&self, table: &Table, row: &mut OmopRow) {
         let place = |name| table.position(name).filter(|_| table.name != "visit_occurrence");
         let Some(visit) = place("visit_occurrence_id") else { return };

@@ -16,7 +16,7 @@ pub struct OmopRow {
 /// A row that was skipped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SkippedRow {
-    /// The target table. Empty if the model has no table for the resource.
+    /// The target table. Empty if OMOP has no table for the resource.
     pub table: &'static str,
     /// The reason for skipping the row.
     pub reason: Reason,
@@ -25,7 +25,7 @@ pub struct SkippedRow {
 /// The reason why a row was skipped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Reason {
-    /// The model has no table for this type of resource.
+    /// OMOP has no table for this type of resource.
     #[error("no table holds resources of this type")]
     NoTable,
     /// Planned, cancelled, not done, refuted, preliminary, or entered in error.

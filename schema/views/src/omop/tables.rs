@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| read(include_str!("../../omop/fields.tsv")));
 
-/// A table of the model.
+/// A table of the OMOP common data model.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Table {
     /// The name, in lower case.
@@ -31,8 +31,7 @@ pub struct Field {
 /// The data type of a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// The first condition was recorded in a nested sub-encounter. Its link to the visit cannot be
-    /// derived from any single resource.
+    /// An integer.
     Integer,
     /// A decimal number.
     Float,
@@ -50,7 +49,7 @@ impl Table {
     }
 }
 
-/// The tables of the model 5.4, in the official order.
+/// The tables of OMOP CDM 5.4, in the official order.
 #[must_use]
 pub fn tables() -> &'static [Table] {
     &TABLES

@@ -91,9 +91,10 @@ impl VisitFields {
     }
 }
 
-/// Infers the end, and its provenance, of a visit that specifies none, following the field
-/// definition. A visit without an overnight stay ends on its start date, and an ongoing inpatient
-/// visit ends on the extraction date. The end of a finished inpatient visit remains unknown.
+/// Infers a missing visit end as the OMOP field definition prescribes, and returns it with the name
+/// of the visit's type concept. A visit without an overnight stay ends on its start date, and an
+/// ongoing inpatient visit ends on the extraction date. The end of a finished inpatient visit
+/// remains unknown.
 fn end(work: &MappingInput<'_>, concept: i64, start: Option<When>) -> (Option<When>, &'static str) {
     let has_nights =
         concept == fixed_concept("visit", "IMP") || concept == fixed_concept("visit", "OBSENC");

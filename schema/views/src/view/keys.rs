@@ -6,8 +6,8 @@ const CALL: &str = ".getReferenceKey(";
 const BEFORE: &str = "select(";
 const AFTER: &str = ")";
 
-/// Rewrites an expression to call the function on each item, and returns it with the offsets and
-/// lengths of the insertions. Returns `None` if there is no such call.
+/// Rewrites an expression to call `getReferenceKey()` on each item, and returns it with the offsets
+/// and lengths of the insertions. Returns `None` if there is no such call.
 pub(super) fn rewrite_per_item(text: &str) -> Option<(String, Vec<(usize, usize)>)> {
     let (mut written, mut added, mut rest) = (String::new(), Vec::new(), text);
     while let Some(start) = rest.find(CALL) {

@@ -256,7 +256,7 @@ impl Reader<'_> {
         Ok((selects, drafts.unwrap_or_default()))
     }
 
-    /// Returns the items over which a select iterates, and their shape.
+    /// Returns the items over which a select iterates, and their inferred types (`Shape`).
     fn origin(
         &mut self,
         members: &Members<'_>,

@@ -2,7 +2,8 @@
 
 use super::{Expression, Row};
 
-/// A compiled select. Its rows contain its own columns followed by those of its parts, in order.
+/// A compiled select. Its rows contain its own columns followed by those of its nested selects and
+/// unions, in order.
 #[derive(Debug, Clone)]
 pub(super) struct Select {
     pub(super) origin: Origin,
@@ -44,7 +45,7 @@ pub(super) enum Source {
     /// `%rowIndex`
     Index,
     Path(Expression),
-    /// A path that yields a key. The column contains the key's id.
+    /// A path that yields a resource key (`Type/id`). The column contains only the id.
     Key(Expression),
     /// A path that ends in `join()`. For empty input, SQL on FHIR returns an empty string, whereas
     /// `FHIRPath` returns an empty collection.

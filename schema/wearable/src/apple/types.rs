@@ -111,7 +111,7 @@ pub(super) fn quantity(name: &str, unit: &str) -> (Kind, Value) {
     }
     let known = KINDS.iter().find(|kind| kind.name == name).copied();
     // Unlisted dietary and distance types are cumulative. Other unlisted types are treated as
-    // levels.
+    // point-in-time values.
     let is_eaten = name.starts_with("Dietary") || name.starts_with("Distance");
     let kind = known.unwrap_or(match is_eaten {
         true => sum("", "{count}", &[]),

@@ -113,7 +113,8 @@ impl Readings {
                 Value::Object(inner) if is_container || is_timed(inner) => {
                     self.add(value, &header, Some(name), depth + 1);
                 }
-                // Siblings of a container that are not measurements are message metadata.
+                // If the measurements are in a nested object or array, the other members are
+                // metadata, unless they are arrays or have the name of a measurement.
                 _ if container.is_some()
                     && !measurement::is_measurement_name(name)
                     && !value.is_array() => {}

@@ -1,4 +1,4 @@
-//! Conversions of notices to a patient.
+//! Conversions of notices, the messages that other entities send to a patient entity.
 
 use schema_types::ids::EncounterId;
 use schema_types::measure::Measure;

@@ -37,8 +37,8 @@ fn read_sex(
     })
 }
 
-/// Writes an identifier. The value is set even if it is empty, because a list element must occupy
-/// space.
+/// Writes an identifier. The value is set even if it is empty, because all-default list elements
+/// are encoded with zero size, and the decoder accepts only a limited number of those.
 fn write_identifier(mut builder: wire::identifier::Builder<'_>, identifier: &Identifier) {
     builder.set_value(identifier.value.expose().as_str());
     put_text!(builder.set_system, identifier.system.as_str());
@@ -90,8 +90,9 @@ fn write_details(mut builder: wire::identity_details::Builder<'_>, details: &Ide
     builder.set_is_identified(details.is_unidentified == Some(false));
 }
 
-/// Writes a former name or alias. The family name is set even if it is empty, because a list
-/// element must occupy space.
+/// Writes a former name or alias. The family name is set even if it is empty, because all-default
+/// list elements are encoded with zero size, and the decoder accepts only a limited number of
+/// those.
 fn write_other_name(mut builder: wire::person_name::Builder<'_>, name: &Phi<PersonName>) {
     if name.expose().family.is_empty() {
         builder.set_family("");

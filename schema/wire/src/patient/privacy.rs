@@ -13,8 +13,8 @@ use crate::privacy_capnp as wire;
 mirrored_enum!(strict stance, read_stance, ConsentDecision, wire::Stance, "stance",
     [Unstated, Deny, Permit]);
 
-/// Writes a resource key and its access marks, used both as event content and as an entry of the
-/// map of marks.
+/// Writes a resource key with its security labels and consent rules, used both as event content and
+/// as an entry of `PatientState::marks`.
 pub(super) fn write_marks(
     mut builder: wire::marks::Builder<'_>,
     (key, marks): (&ResourceKey, &AccessMarks),

@@ -13,8 +13,8 @@ use crate::payment::Details;
 use crate::segment::Segment;
 use crate::{reasons, systems};
 
-/// Builds the part for the overall payment. Its bytes contain claim numbers and amounts, but no
-/// patient data.
+/// Builds the `Part` (a group of resources that are stored together) for the overall payment. Its
+/// raw X12 bytes contain claim numbers and amounts, but no patient data.
 pub(super) fn part(remittance: &Remittance<'_>) -> Part {
     let Remittance { context, payment, groups, adjustments } = remittance;
     let claims = groups.iter().flat_map(|(_, claims)| claims);

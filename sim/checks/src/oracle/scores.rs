@@ -78,8 +78,8 @@ const SHOCK_INDEX_READS: &[Measure] = &[Measure::HeartRate, Measure::SystolicPre
 const KDIGO_READS: &[Measure] = &[Measure::Creatinine, Measure::UrineOutput, Measure::BodyWeight];
 
 /// Returns whether `values` contains all inputs from which the model's results were computed. Only
-/// KDIGO reads more than the latest values, and a full record evicts older values as new ones
-/// arrive.
+/// KDIGO reads more than the latest values, and a patient record at its history limit evicts older
+/// values as new ones arrive.
 #[must_use]
 pub fn has_all_inputs(model: ScoreModel, values: &PatientValues) -> bool {
     model != ScoreModel::KdigoAki || !values.exceeded_history_limit()

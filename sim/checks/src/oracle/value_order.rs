@@ -25,7 +25,8 @@ struct ValueTimes {
 /// The positions of one patient's values.
 #[derive(Debug, Default)]
 pub struct ValueOrder<'a> {
-    /// Each value's recorded effective time, and its rank among all values encoded as a timestamp.
+    /// Each value's recorded effective time and its position. The position is the value's 1-based
+    /// rank in sort order, stored as a `Timestamp` so that it can replace the time in comparisons.
     places: BTreeMap<&'a ObservationId, (Timestamp, Timestamp)>,
     doubtful: BTreeSet<Measure>,
 }
@@ -61,8 +62,8 @@ impl<'a> ValueOrder<'a> {
             let earlier = ordered[..index].iter().rev();
             let mut near = earlier
                 .take_while(|(_, other)| value.at.micros_since(other.at) <= value.ahead_micros);
-            // Which of these values is later depends on the arrival order, so the measure's order
-            // is marked as ambiguous.
+            // The sender's clock was ahead by at least the gap to an earlier value of the same
+            // measure. Their order then depends on which arrived first, so mark it as ambiguous.
             if value.ahead_micros > 0 && near.any(|(_, other)| other.measure == value.measure) {
                 doubtful.insert(value.measure);
             }

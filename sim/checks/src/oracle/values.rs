@@ -171,8 +171,8 @@ impl PatientValues {
         self.had_more
     }
 
-    /// Returns whether clock skew caused values to be ordered by arrival, which each record
-    /// determines independently.
+    /// Returns whether values were ordered by arrival because a sender's clock was ahead. Merged
+    /// patient records may then disagree on the order, since each has its own arrival order.
     #[must_use]
     pub const fn had_clock_ahead(&self) -> bool {
         self.had_clock_ahead

@@ -36,8 +36,8 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Checks that results sent to several entities in one group are stored for all of them or for
-/// none.
+/// Checks that results sent to several entities in one atomic transaction are stored for all of
+/// them or for none.
 fn check_group(
     judge: &mut PropertyFindings,
     durable: &Durable,

@@ -36,8 +36,8 @@ pub fn check(evidence: &Evidence) -> Findings {
         let at = durable_at.get(&keys::audit_leaf(shard.0, index)).copied();
         let key = key_of(record);
         let known = earliest.entry(key).or_insert(at);
-        // A record whose commit was not recorded may be the earliest, so the earliest time becomes
-        // unknown (`None`).
+        // If an audit record's commit is missing from the commit log, it may have been the
+        // command's earliest, so the earliest durable time becomes unknown (`None`).
         *known = known.zip(at).map(|(one, other)| one.min(other));
     }
     for operation in &evidence.history {

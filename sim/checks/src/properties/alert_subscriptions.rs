@@ -143,7 +143,8 @@ fn compare(
             format!("{patient:?}: change {sequence} was delivered but is not in the journal");
         judge.violate(DURABILITY_INVARIANT, None, detail);
     }
-    // No change may be missing between the first and last of those that were delivered or required.
+    // Delivery must have no gaps. Find the first and last change that was delivered or had to be,
+    // and require every change in that range.
     let counts = |one: &ExpectedChange| one.is_certain || delivered.contains(&one.sequence);
     let Some(first) = owed.iter().position(counts) else { return };
     let last = owed.iter().rposition(counts).unwrap_or(first);

@@ -43,7 +43,7 @@ pub fn check(evidence: &Evidence) -> Findings {
             }
         }
         if let Some(reason) = watch.values.unsupported_reason() {
-            // The alerts of a merged record are the responsibility of the surviving record.
+            // Once a record is merged into another, the surviving record handles its alerts.
             raised.truncate(before);
             judge.skip(format!("a patient {reason}"));
         }

@@ -1,5 +1,6 @@
 //! The audit logs verify (AUD-2). No index is missing, every row hashes to its leaf and continues
-//! the chain, and every signed head and external anchor is the root of a prefix of the log.
+//! the chain, and every signed tree head and anchor (a copy of a head outside the store) has the
+//! Merkle root of a prefix of the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,8 +60,8 @@ fn check_anchors(judge: &mut PropertyFindings, evidence: &Evidence) {
     }
 }
 
-/// Checks that heads are retained at the configured interval, so that a client with an old head
-/// finds a nearby one in the store.
+/// Checks that signed tree heads are retained at the configured interval, so that a client with an
+/// old head finds a nearby one in the store.
 fn check_retained_heads(judge: &mut PropertyFindings, evidence: &Evidence) {
     let Some(interval) = evidence.audit.head_interval.filter(|_| evidence.commits_complete) else {
         return;

@@ -109,8 +109,9 @@ fn has_reason(state: &PatientState, values: &PatientValues, alert: &Alert) -> bo
                 })
         }
         AlertCondition::Score(model) => state.scores.contains_key(model),
-        // Device alerts are checked by the devices property. A flag is set by the sender and has no
-        // value to check. Simulated patients have no remote monitoring plans.
+        // Device alerts are checked by the devices property. A `FlaggedResult` alert rests on the
+        // sender's abnormal flag, so there is no threshold to check. Simulated patients have no
+        // remote monitoring plans.
         AlertCondition::DeviceSilent(_)
         | AlertCondition::FlaggedResult(_)
         | AlertCondition::OverdueResult(_)

@@ -1,6 +1,6 @@
 //! Each shard has one owner at a time (OWN-1). This white-box check verifies that, in commit order,
-//! a shard's epoch never decreases, each epoch has one owner, and no node commits under a shard
-//! unless it holds the latest claim, even if the data written is correct.
+//! a shard's epoch never decreases, each epoch has one owner, and no node writes to a shard unless
+//! it made the latest ownership claim, even if the data written is correct.
 
 use std::collections::BTreeMap;
 

@@ -17,8 +17,8 @@ pub const NAME: &str = "liveness";
 /// The invariant that the property enforces.
 pub const INVARIANT: &str = "LIVE-1";
 
-/// The time for which a member of an atomic group waits for the group's coordinator, in
-/// microseconds.
+/// How long an entity in an atomic group (a multi-entity transaction) waits for the group's
+/// coordinator, in microseconds.
 const GROUP_HELD_MICROS: u64 = 10_000_000;
 
 /// The number of low bits of an outbox message number that hold the message's index within its

@@ -25,7 +25,8 @@ pub const INVARIANT: &str = "PAT-8";
 /// The invariant violated by circular or one-sided links.
 const INVARIANT_OF_LINKS: &str = "PAT-10";
 
-/// A value need not be retained if it is older than another by more than this many microseconds.
+/// A record may evict a value that is this many microseconds older than a later value of the same
+/// measure.
 const RETENTION_MICROS: i64 = 8 * MICROS_PER_DAY;
 
 /// Checks the property.
@@ -110,9 +111,9 @@ fn check_copies(
         let own_values = own.map(|(measure, newest)| (measure, newest.clone()));
         for (measure, newest) in own_values.chain(forwarded_values(patient, other)) {
             let copies = || link.contributions.get(&measure).into_iter().flatten();
-            // The copy may be missing for a valid reason: a record that has its own merged records
-            // also contributes their values, and only a limited number are retained. A withdrawn
-            // value has the time `Timestamp::MIN`.
+            // The survivor's copy of the value may have been evicted. If other records were merged
+            // into the retired record, it forwards their values too, and the survivor retains only
+            // a limited number. A withdrawn value has the time `Timestamp::MIN`.
             let is_newer = |copy: &MeasuredValue| {
                 copy.effective_at == Timestamp::MIN || copy.effective_at > newest.effective_at
             };
@@ -138,9 +139,9 @@ fn check_copies(
     }
 }
 
-/// Returns the latest value of each measure from the records merged into a retired record, under
-/// the ids that the retired record assigns them. Values that have already passed through the
-/// survivor are not sent back to the survivor.
+/// Returns the values that `retired` must forward to `survivor` in a chain of merges: the latest of
+/// each measure from each record merged into `retired`, with that record's hash prefixed to the
+/// observation id. Values that came from or through `survivor` are excluded.
 fn forwarded_values(survivor: &EntityId, retired: &PatientState) -> Vec<(Measure, MeasuredValue)> {
     let here = format!("{:016x}", survivor.hash());
     let series = retired.links.iter().flat_map(|(from, link)| {

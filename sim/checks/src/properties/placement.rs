@@ -51,7 +51,8 @@ pub fn check(evidence: &Evidence) -> Findings {
     judge.done()
 }
 
-/// Returns whether a permitted move is in progress in a sample.
+/// Returns whether at least one shard, and at most `moves_max`, changes owner around the sample at
+/// index `place`.
 fn is_moving(evidence: &Evidence, settled: &[&ClusterSample], place: usize) -> bool {
     let before = place.saturating_sub(MOVE_SAMPLES);
     let after = (place + MOVE_SAMPLES).min(settled.len() - 1);
@@ -59,7 +60,7 @@ fn is_moving(evidence: &Evidence, settled: &[&ClusterSample], place: usize) -> b
     (1..=evidence.bounds.moves_max).contains(&moved)
 }
 
-/// Returns the nodes that must agree.
+/// Returns the samples of the nodes that have not failed permanently. Their views must agree.
 fn surviving_nodes<'a>(
     evidence: &'a Evidence,
     sample: &'a ClusterSample,

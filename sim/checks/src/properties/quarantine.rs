@@ -13,7 +13,8 @@ pub const NAME: &str = "kept-for-a-reason";
 /// The invariant that the property enforces.
 pub const INVARIANT: &str = "ACK-1";
 
-/// The error code prefixes for faults in a message and, below, for conflicts with a record.
+/// The prefixes of error codes for invalid message content. The next constant covers conflicts with
+/// a patient's record.
 const CONTENT_ERROR_PREFIXES: [&str; 2] = ["MED-HL7", "MED-FHIR"];
 const RECORD_ERROR_PREFIXES: [&str; 2] = ["MED-CLIN", "MED-PAT"];
 

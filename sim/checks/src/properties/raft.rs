@@ -35,8 +35,8 @@ pub fn check(evidence: &Evidence) -> Findings {
 struct LastSample {
     incarnation: u64,
     raft: RaftSample,
-    /// Whether the term was the same in the previous sample. A new term can be sampled before it is
-    /// on disk, and is not sent to other nodes until then.
+    /// Whether the term counts as durable because the previous sample had it too. A new term can be
+    /// sampled before it is on disk, and is not sent to other nodes until then.
     is_kept: bool,
 }
 

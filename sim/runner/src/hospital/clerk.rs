@@ -219,8 +219,8 @@ impl Clerk {
             item_json =
                 QuarantinedItem::read(&self.request_until_ok("GET", &path, CLERK, None).await?)?;
         }
-        // The command id includes the item's attempt count, so a different count means that the
-        // command had a different id.
+        // A replay's command id includes the quarantined message's attempt count. Record success
+        // only if that count never changed, since otherwise the successful id is uncertain.
         let is_one_name = tried.iter().all(|(attempts, _)| *attempts == item_json.attempts);
         if is_one_name {
             tried.last().iter().for_each(|(_, at)| self.record_success(*at));

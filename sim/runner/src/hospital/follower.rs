@@ -1,5 +1,5 @@
 //! A system that subscribes to the alerts of all patients over the actor RPC API. When a node
-//! fails, it resumes on the next node from its last position.
+//! fails, it resumes on the next node from its last cursor (`position`).
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -101,8 +101,8 @@ async fn follow(
     let from = context.time.monotonic_micros();
     let begun = AlertSubscription { from, until: from, delivered: Vec::new() };
     ledger.borrow_mut().followed.get_or_insert(begun);
-    // Buffer changes until one arrives with a position, because changes received without a position
-    // are delivered again after a failover.
+    // Only some changes carry a resume cursor (`position`). Buffer the others until the next cursor
+    // arrives, because everything after the last cursor is delivered again after a failover.
     let mut delivered = Vec::new();
     while let Some(item) = alerts.next().await {
         let item = item?;

@@ -196,7 +196,8 @@ pub(crate) fn generate_message(
     kind: MessageKind,
 ) -> Option<SentMessage> {
     let MessageSubject { system, number, patient, now_micros } = about;
-    // Each message from a system has its own second, up to a few hours in the past.
+    // Date the message one second ago. Some messages are up to 30 minutes older, and some vital
+    // signs are several days older.
     let now = WORLD_BEGINS_UNIX_MICROS + i64::try_from(now_micros).unwrap_or(0);
     let late = i64::try_from(rng.below(1_800)).unwrap_or(0) * SECOND_MICROS;
     let late = if rng.chance_permille(200) { late } else { 0 };
@@ -238,7 +239,7 @@ pub(crate) fn generate_message(
     let event = event(kind);
     let event_segment = if event.starts_with("ADT") {
         let trigger = event.get(4..7)?;
-        // An event that occurred earlier may have the current time as its recorded time.
+        // Send the event time either in EVN-6, with the current time in EVN-2, or in EVN-2 alone.
         match rng.chance_permille(500) {
             true => format!("EVN|{trigger}|{}||||{at}\r", stamp(now - SECOND_MICROS)),
             false => format!("EVN|{trigger}|{at}\r"),

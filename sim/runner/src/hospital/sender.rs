@@ -276,7 +276,7 @@ impl Sender {
                 true => Outcome::Done(ClientReply { is_repeated: true, ..ClientReply::default() }),
                 false => outcome.clone(),
             };
-            // The further commands of a duplicate message are not evaluated.
+            // If a message is a duplicate, its second and later commands are not evaluated.
             if matches!(&outcome, Outcome::Done(reply) if reply.is_repeated) && place > 0 {
                 unlooked.insert(at + place);
             }

@@ -87,7 +87,7 @@ struct PlannedCluster {
     leader: TrialLeader,
     /// Reports in flight, with their arrival times.
     late: Vec<(u64, Command)>,
-    /// Load by hash.
+    /// The simulated load at points of the entity hash space.
     loads: BTreeMap<u64, u64>,
     watch: PlanInvariants,
 }
@@ -232,8 +232,8 @@ impl PlannedCluster {
             3 => self.with(node, |machine| machine.frozen_until_ms = until_ms),
             4 => self.with(node, |machine| machine.cut_off_until_ms = until_ms),
             5 | 6 => self.with(node, |machine| machine.idle_until_ms = until_ms + 7_000),
-            // Stalls are spaced apart, because repeated stalls would make a fast node look healthy
-            // and the others dead.
+            // Store stalls are spaced apart. Otherwise only the fastest node would renew its lease
+            // between them, and the others would look dead.
             7 if self.rows.stands_until_ms + STALL_INTERVAL_MS_MIN < self.now_ms => {
                 self.rows.stands_until_ms = until_ms;
             }

@@ -1,5 +1,6 @@
-//! Generates patient requests for trials: values at the boundaries of every chart, including late,
-//! corrected and withdrawn ones; bed changes; alert handling; and merges and unmerges.
+//! Generates patient requests for trials: values at the boundaries of every scoring table,
+//! including late, corrected and withdrawn ones; bed changes; alert handling; and merges and
+//! unmerges.
 
 use std::collections::VecDeque;
 
@@ -18,7 +19,7 @@ use sim_checks::{OperationKind, ReportedValue};
 use sim_world::fake::SeededRng;
 
 /// Each measure's range of generated values and its healthy value, in tenths of its unit. The
-/// ranges cover all chart boundaries.
+/// ranges cover all thresholds of the scoring tables.
 const VALUES: &[(Measure, i64, i64, i64)] = &[
     (Measure::RespiratoryRate, 60, 320, 160),
     (Measure::OxygenSaturation, 820, 1_000, 980),

@@ -130,7 +130,7 @@ async fn run(context: &HostContext, options: &Options, model: &SharedModel) {
     }
     model.borrow_mut().starts += 1;
     if context.rng.below(4) == 0 {
-        // Stay idle for a while, so that the disk contains only what the start wrote.
+        // Stay idle for a while, so that the disk contains only what was written during startup.
         tokio::time::sleep(Duration::from_millis(context.rng.below(600))).await;
     }
     let writing = (0..WRITERS).map(|number| write_for_ever(&port, model, number, context));

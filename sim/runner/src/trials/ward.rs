@@ -405,7 +405,8 @@ fn round_trip_event<E: Entity>(event: &E::Event) -> E::Event {
     E::decode_event(&E::encode_event(event)).expect("an encoded event must decode")
 }
 
-/// Returns an entity's state after passivation and reloading.
+/// Returns an entity's state after a round trip through its storage encoding, as when the entity is
+/// evicted from memory and reloaded.
 #[expect(clippy::expect_used, reason = "a state that cannot be decoded is a violation")]
 fn round_trip_state<E: Entity>(state: &E::State) -> E::State {
     E::decode_state(&E::encode_state(state)).expect("an encoded state must decode")

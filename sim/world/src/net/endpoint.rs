@@ -122,7 +122,7 @@ impl Half {
         if stream.ends[0].is_reset {
             return refused();
         }
-        // The flag on the pipe shows that `Opened` has arrived.
+        // `is_answered` is set once the peer's response to the connection request has arrived.
         let has_answer = stream.opening == Opening::Open && stream.pipes[0].is_answered;
         if has_answer {
             return Poll::Ready(Ok(()));

@@ -33,11 +33,11 @@ pub struct NetCounts {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum EventKind {
-    /// The connection request reaches the host of end 1.
+    /// The connection request reaches the listening host (end 1 of the stream).
     Open,
-    /// The response to the connection request reaches end 0.
+    /// The response to the connection request reaches the connecting host (end 0).
     Opened,
-    /// The first segment of direction 0 or 1 arrives.
+    /// The oldest in-flight segment sent by the given end (0 or 1) arrives.
     Segment(usize),
     /// End 0 or 1 learns that the stream is broken.
     Reset(usize),

@@ -1,7 +1,7 @@
 //! The linearizability search. Calls and returns form a time-ordered linked list, and a call may be
-//! linearized next if no return precedes it. Each pair of linearized calls and resulting state is
-//! memoised so that it is never explored twice. A call without a return may be linearized at any
-//! point after its invocation, or not at all.
+//! linearized next if no return precedes it. Each set of linearized calls, together with its
+//! resulting state, is memoised so that it is never explored twice. A call without a return may be
+//! linearized at any point after its invocation, or not at all.
 
 use std::collections::BTreeSet;
 

@@ -29,7 +29,7 @@ pub(super) struct PlanInvariants {
     /// Shards whose hand-off does not wait for the previous owner.
     forced: BTreeSet<ShardId>,
     waiting: BTreeMap<ShardId, (WaitingShard, u64)>,
-    /// The largest audit head size that the control plane has had for each shard.
+    /// For each shard, the largest audit log size that the control plane has recorded.
     anchored: BTreeMap<ShardId, u64>,
 }
 
@@ -84,8 +84,8 @@ impl PlanInvariants {
     }
 
     /// Checks that no feature is activated while a live node lacks it, and that no node joins or
-    /// starts without an active feature. A node that was dead at activation stops at the first
-    /// command that it does not recognise.
+    /// starts unless it supports all active features. A node that was dead at activation stops at
+    /// the first command that it does not recognise.
     fn compare_releases(&mut self, state: &ControlState, event: &Event) {
         let lacks = |node: &Node| !state.features().is_subset(&node.spec.features);
         let is_wrong = if let Event::FeatureActivated(_) = event {
@@ -108,8 +108,8 @@ impl PlanInvariants {
         match change {
             ShardChange::SourceSkipped | ShardChange::Released => {
                 self.forced.insert(*shard);
-                // Any remaining holder is a zombie, even if other nodes have opened the shard
-                // since.
+                // A node that still holds the shard is now a stale owner, even if other nodes have
+                // opened the shard since, so stop tracking it as open there.
                 let retired = record.hand_off.as_ref().and_then(|hand_off| hand_off.retires);
                 let is_left =
                     |held: &ShardEpoch| held.shard == *shard || Some(held.shard) == retired;
@@ -157,7 +157,8 @@ impl PlanInvariants {
         }
     }
 
-    /// Checks a claim against the overlapping shards that healthy nodes still hold.
+    /// Checks that a shard is not claimed while a healthy node still serves an overlapping hash
+    /// range, unless the hand-off was forced.
     pub(super) fn check_claim(&mut self, shard: ShardId, held: &[ShardEpoch]) {
         let is_forced = |shard: &ShardId| self.forced.contains(shard);
         // Only opened shards count, because a node that has claimed a shard but not opened it is

@@ -120,8 +120,8 @@ impl PlannedCluster {
                 unchanged_ms,
                 observer_renewals: u32::try_from(own).unwrap_or(u32::MAX),
             };
-            // A leader that saw too few of its own lease renewals may still submit its observation,
-            // and the control plane must then ignore it.
+            // A leader that rarely renewed its own lease cannot tell a dead node from a stalled
+            // store. Submit its observation anyway, to test that the control plane ignores it.
             let is_hasty = unchanged_ms >= lease_ms && own < u64::from(OBSERVER_RENEWALS_MIN);
             let life = known.life;
             if node != leader || life == NodeLifecycle::Down {

@@ -1,5 +1,6 @@
-//! A simulated node. It performs the steps due according to the last plan that it received, and
-//! keeps its shards until notified otherwise, so it can act as a zombie owner.
+//! A simulated node. It acts on the last shard placement plan that it received and keeps its shards
+//! until notified otherwise, so it can be a zombie: an owner that has been replaced without knowing
+//! it.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -157,7 +158,8 @@ impl PlannedCluster {
         machine.is_old &= !is_upgraded;
         let spec = super::spec(machine.number, machine.is_old);
         if self.state.first_missing_feature(&spec).is_some() {
-            // The node detects the missing feature in the log and exits before acquiring its lease.
+            // The node's release lacks a feature that the cluster has activated. The node sees this
+            // in the log and exits before acquiring its lease.
             machine.starts_at_ms = self.now_ms + START_MS;
             return;
         }
@@ -190,7 +192,7 @@ impl PlannedCluster {
         self.anchor(node);
     }
 
-    /// Delivers a report immediately, late, twice or never.
+    /// Delivers a node's report to the control plane immediately, late, twice or never.
     fn report(&mut self, report: Command) {
         let arrives_at_ms = self.now_ms + self.rng.below(3_000);
         match self.rng.below(16) {
@@ -261,8 +263,8 @@ impl PlannedCluster {
         Some(action.done_by(node))
     }
 
-    /// Checks that no hash has two holders whose commits the store would accept, including zombies
-    /// (OWN-1).
+    /// Checks that the store would never accept commits for the same entity hash from two nodes,
+    /// including stale owners (OWN-1).
     fn check_exclusive(&mut self) {
         let owners = &self.rows.owners;
         let valid = self.machines.iter().flat_map(|(node, machine)| {

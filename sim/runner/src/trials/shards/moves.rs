@@ -40,7 +40,8 @@ impl ShardMoves {
         let halved = (rng.below(2) == 0).then(|| {
             let begins = first + rng.below((last - first) / 2);
             let ends = begins + 1_000_000 + rng.below((last - first) / 3);
-            // The split must end no later than the final moves, which assign the merged shards.
+            // The halves must be merged again by the time the faults end, because the final owners
+            // are then assigned to the merged shards.
             (begins, ends.min(last))
         });
         let of_shard = |shard: u16| {
@@ -128,7 +129,8 @@ impl ShardMoves {
         }
     }
 
-    /// Returns the grant that a shard's owner must claim at a given time.
+    /// Returns the assignment (`ShardGrant`) with which the owner opens a shard at a given time.
+    /// Its hash range depends on whether the shard is split at that time.
     pub(super) fn grant(
         &self,
         shard: ShardId,

@@ -250,8 +250,9 @@ impl ShardWorker {
         }
     }
 
-    /// Returns whether the range is no longer served under its previous shard number. Closes the
-    /// previous shard locally, and opens an upper half only after the original shard has shrunk.
+    /// Returns whether a shard that results from a split or merge can be opened. First closes this
+    /// node's outdated shards that cover its range. The upper half of a split must also wait until
+    /// the store shows that the original shard has shrunk to the lower half.
     async fn is_free(&self, grant: &ShardGrant) -> bool {
         for former in &grant.inherits {
             let halved_in = self.moves.split_epoch(*former);

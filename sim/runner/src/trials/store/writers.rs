@@ -52,7 +52,8 @@ struct StoreWriter {
     made: BTreeMap<u64, WriterRows>,
     /// The serial number of the latest transaction.
     serial: u64,
-    /// The generation of the writer's commit lane, incremented after each failure.
+    /// The generation of the writer's commit lane (its ordered sequence of pipelined commits),
+    /// incremented after each failure.
     generation: u64,
 }
 
@@ -152,8 +153,8 @@ impl WriterModel {
         writer.generation += u64::from(done < answers.len());
         let is_calm = now_micros > self.heal_micros + CALM_MICROS;
         for error in errors() {
-            // Check this only once the faults have healed, because the conflict window starts when
-            // the store writes, and the disk may stall after that.
+            // A recent read must not be rejected as too old. Check this only after the faults end:
+            // the conflict window starts when the store writes, and a disk stall could use it up.
             let fresh = took_micros.filter(|took| is_calm && *took < FRESH_MICROS);
             if let (CommitError::TooOld, Some(took)) = (error, fresh) {
                 self.broken
@@ -390,7 +391,8 @@ async fn increment_counter(transaction: &mut Transaction) -> Result<bool, ReadEr
     }
 }
 
-/// Fills the transactions, each building on the result of the previous one, and returns their lane.
+/// Adds random writes to the transactions, each building on the result of the previous one. Returns
+/// the `CommitLane` that keeps their commits in order.
 fn plan_steps(
     model: &mut WriterModel,
     place: usize,
