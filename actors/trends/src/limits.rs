@@ -18,7 +18,7 @@ pub const HORIZON_MAX: usize = 366;
 /// for long horizons.
 pub(crate) const BACKTEST_STEPS_MAX: usize = 5_200;
 
-/// Maximum number of stays for one ward (ten years of a busy ward).
+/// Maximum number of inpatient stays used to forecast one ward (ten years of a busy ward).
 pub const STAYS_MAX: usize = 200_000;
 
 /// Minimum number of completed stays required to forecast a ward.

@@ -106,7 +106,7 @@ fn send(
 ) -> Vec<(String, Instant)> {
     let mut line = FailoverConnection::new(addresses, usize::try_from(first).unwrap_or(0));
     let (mut sent, mut number) = (Vec::new(), first);
-    // Results that were scheduled before the end are still sent.
+    // After the stop signal, still send the results that were scheduled before the signal.
     let mut end = None;
     while end.is_none_or(|end| due(number) < end) {
         pause(due(number).saturating_duration_since(now()));

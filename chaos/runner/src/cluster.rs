@@ -37,8 +37,8 @@ impl Cluster {
         }
         for (at, node) in cluster.nodes.iter_mut().enumerate() {
             if let Some(certificates) = &certificates {
-                // Each certificate is for one node id, and the cluster assigns the ids. The first
-                // node has id 1.
+                // A certificate names a node id, so join first to have the cluster assign the id.
+                // The first node has id 1.
                 let id = if at == 0 { 1 } else { node.join()? };
                 node.add_option(format!("--config={}", certificates.config(id)?));
             }

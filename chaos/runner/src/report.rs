@@ -1,5 +1,6 @@
-//! `medulla-chaos report`: injects every class of fault into every setup, each time on a new
-//! deployment under the same load, and writes a one-page report.
+//! `medulla-chaos report`: injects every class of fault into every setup (a combination of node
+//! count and store), each time on a new deployment under the same load, and writes a one-page
+//! report.
 //!
 //! It runs in its own network, mount and PID namespaces, so its firewall rules affect nothing else
 //! and all its child processes exit with it.

@@ -24,7 +24,7 @@ pub(crate) struct StoreProcess {
 }
 
 impl StoreProcess {
-    /// Starts `medulla store`. `folder` contains files that faults must not affect.
+    /// Starts `medulla store`. `folder` is for its log, which injected disk faults must not affect.
     pub(crate) fn start_medulla_store(
         binary: &Path,
         data: &Path,

@@ -1,6 +1,7 @@
 //! Serialisation of proposals, outcomes and state. JSON is used because it is self-describing, so
-//! the format can evolve without a separate schema. Each proposal names its feature, so that
-//! earlier releases can reject what they cannot read.
+//! the format can evolve without a separate schema. Each proposal names the `Feature`
+//! (rolling-upgrade gate) that it requires, so that earlier releases can reject what they cannot
+//! read.
 
 use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -166,9 +167,9 @@ struct SnapshotIn {
 }
 
 impl ControlState {
-    /// Applies an encoded proposal from the log. An unreadable proposal is rejected in the same way
-    /// as by every other release, unless its feature is active but unsupported here, in which case
-    /// the outcome is [`Outcome::MustStop`].
+    /// Applies an encoded proposal from the log. A proposal that cannot be decoded is rejected,
+    /// with the same reason on every release. The exception is a proposal whose feature is active
+    /// in the cluster but unsupported by this release: its outcome is [`Outcome::MustStop`].
     pub fn apply_bytes(&mut self, bytes: &[u8]) -> Outcome {
         match read_proposal(bytes) {
             Ok(proposal) => self.apply(&proposal),

@@ -39,8 +39,8 @@ pub struct Formation {
     pub epoch_floor: Epoch,
     /// The cluster's timeouts.
     pub timeouts: Timeouts,
-    /// The store's existing shard layout, used when shards were split or merged and the plan that
-    /// recorded this has been lost.
+    /// The store's existing shard layout, used when shards were split or merged and the control
+    /// plane state that recorded this has been lost.
     #[serde(default, skip_serializing_if = "ExistingShardLayout::is_nothing")]
     pub taken_over: ExistingShardLayout,
 }
@@ -132,9 +132,9 @@ pub struct LeaseObservation {
 }
 
 impl LeaseObservation {
-    /// Returns whether the lease should be declared expired. This is stricter than the rule used
-    /// when the log entry is applied, because that rule must remain the same across releases
-    /// (DET-1).
+    /// Returns whether the lease should be declared expired. This requires more renewals by the
+    /// observer than the state machine does when it applies `ObserveLease`. The stricter check is
+    /// made here because the state machine's rule must be the same in all releases (DET-1).
     #[must_use]
     pub const fn is_over(&self, lease_ms: u64) -> bool {
         self.unchanged_ms >= lease_ms && self.observer_renewals >= OBSERVER_RENEWALS_TO_REPORT
@@ -152,8 +152,8 @@ impl LeaseObservation {
             NodeLifecycle::Up if is_over && self.incarnation > known.incarnation => {
                 vec![Command::StopNode { node: self.node, incarnation: known.incarnation }]
             }
-            // The first observation records the new counter value, so that the second can show that
-            // it has not changed.
+            // Propose the observation twice: the first records the new counter value, and the
+            // second finds that value unchanged and expires the lease.
             NodeLifecycle::Up if is_over && is_news => vec![observed.clone(), observed],
             NodeLifecycle::Up if is_over => vec![observed],
             NodeLifecycle::Down if is_news && self.incarnation == known.incarnation => {
@@ -168,7 +168,7 @@ impl LeaseObservation {
     }
 }
 
-/// A report that a hand-off step has been completed.
+/// A report that a step of a hand-off (the transfer of a shard to a new owner) has been completed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepReport {
     /// The node that completed the step.
@@ -177,7 +177,7 @@ pub struct StepReport {
     /// The shard being handed off.
     #[serde(with = "stored")]
     pub shard: ShardId,
-    /// The plan epoch of the step that was due.
+    /// The shard's epoch in the control plane state when the step became due.
     #[serde(with = "stored")]
     pub epoch: Epoch,
     /// The completed step.
@@ -211,10 +211,10 @@ pub struct PolicyChange {
     pub content: Blob,
 }
 
-/// The latest signed head of a shard's audit log (AUD-2).
+/// The latest signed Merkle tree head of a shard's audit log (AUD-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditHeadChange {
-    /// The node that anchors the head.
+    /// The node that anchors the head, that is, records it in the control plane.
     #[serde(with = "stored")]
     pub node: NodeId,
     /// The log's shard and the epoch in which the node owns it. If the shard was merged into
@@ -249,7 +249,7 @@ pub enum Command {
     StartNode(NodeStart),
     /// Reports that a node's process is about to exit.
     StopNode {
-        /// The node that started.
+        /// The node that is stopping.
         #[serde(with = "stored")]
         node: NodeId,
         /// The incarnation that is stopping.
@@ -292,18 +292,20 @@ pub enum Command {
     /// Returns a moving shard to its previous owner, provided that the previous owner has not yet
     /// released it.
     CancelMove(ShardEpoch),
-    /// Stops waiting for a shard's previous owner. The new owner's claim fences it off (OWN-1).
+    /// Stops waiting for a shard's previous owner. Once the new owner has claimed the shard, the
+    /// store rejects the previous owner's commits (OWN-1).
     SkipSource(ShardEpoch),
     /// Removes a shard's owner, because the owner is making no progress or is giving the shard up.
     ReleaseShard(ShardEpoch),
     /// Reports a completed hand-off step.
     ReportStep(StepReport),
-    /// Reports that a claim found a higher epoch in the store than the one it was going to write.
+    /// Reports that a node could not claim a shard, because the store already has a higher epoch
+    /// than the one that the node was going to write.
     RaiseEpoch {
         /// The claiming node.
         #[serde(with = "stored")]
         node: NodeId,
-        /// The shard and its epoch in the plan.
+        /// The shard and its epoch in the control plane state.
         holding: ShardEpoch,
         /// The epoch found in the store.
         #[serde(with = "stored")]
@@ -328,7 +330,8 @@ pub enum Command {
     PutTenant(TenantChange),
     /// Adds, changes or withdraws a policy.
     PutPolicy(PolicyChange),
-    /// Anchors the latest signed head of a shard's audit log.
+    /// Records the latest signed tree head of a shard's audit log, so that a later truncation or
+    /// rewrite of the log can be detected.
     AnchorAuditHead(AuditHeadChange),
 }
 

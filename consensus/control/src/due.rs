@@ -1,5 +1,6 @@
-//! Pending work: the next steps of each node, and the shards that are not open. It is derived from
-//! the state alone, so a restarted node or a newly elected leader can resume it.
+//! Pending work: the next shard hand-off steps of each node, and the shards that are not serving
+//! requests. Both are derived from the state alone, so a restarted node or a newly elected leader
+//! can resume the work.
 
 use schema_types::cluster::{Epoch, HashRange, NodeId};
 use schema_types::ids::ShardId;
@@ -25,7 +26,7 @@ pub struct DueStep {
     pub step: Step,
     /// The shard being handed off.
     pub shard: ShardId,
-    /// The plan epoch, which the step report must include.
+    /// The shard's epoch in the control plane state, which the step report must include.
     pub epoch: Epoch,
     /// The shard's hash range.
     pub range: HashRange,

@@ -52,7 +52,7 @@ pub enum ShardChange {
     Stepped(Step),
     /// The owner started serving the shard.
     Opened,
-    /// The shard that this one was waiting for has been claimed.
+    /// The shard that this one was split from has been claimed, so this one can be claimed too.
     Freed,
     /// The shard was split and now covers the lower part of its former range.
     Split,
@@ -128,7 +128,7 @@ pub enum Event {
         /// The new record.
         record: Policy,
     },
-    /// A newer audit log head was anchored.
+    /// A newer signed tree head of an audit log was recorded.
     AuditHeadAnchored {
         /// The shard that the log belongs to.
         #[serde(with = "stored")]

@@ -25,7 +25,8 @@ impl Feature {
     /// Patient records include remote monitoring plans, and search index entries are written when a
     /// resource is stored.
     pub const RECORDS_FOUND: Self = Self(4);
-    /// Patient and device records include former names, corrections and association periods.
+    /// Patient and device records include former names, corrections and the periods in which a
+    /// device was associated with a patient.
     pub const IDENTITY_CHECKED: Self = Self(5);
     /// Audit records list the disclosed patients, and linked resources belong to their patients.
     pub const DISCLOSURES_LISTED: Self = Self(6);

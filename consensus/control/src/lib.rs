@@ -9,7 +9,8 @@
 //!   report for a completed step.
 //! - [`Watchdog::find_overdue`] finds overdue hand-offs and the commands that unblock them.
 //!
-//! This state is only a plan. The `own/{shard}` rows in the store are authoritative (OWN-1).
+//! This state is only the intended assignment. The `own/{shard}` rows in the store decide which
+//! node can commit (OWN-1).
 
 pub mod bytes;
 pub mod codec;

@@ -9,8 +9,8 @@ pub const NODES_LEFT_MAX: usize = 256;
 pub const SHARDS_MAX: usize = 16_384;
 /// Maximum number of shard ids over the lifetime of a cluster (the full range of the id type).
 pub const SHARD_IDS_MAX: u32 = 65_536;
-/// Maximum number of shards of an earlier cluster that differ from the initial layout. They must
-/// fit in one proposal.
+/// Maximum number of shards that differ from the initial equal-sized layout when a cluster is
+/// formed on an existing store. They must fit in one proposal.
 pub const SHARDS_TAKEN_OVER_MAX: usize = 1_536;
 /// Maximum number of features that a node can report.
 pub const FEATURES_MAX: usize = 256;
@@ -28,7 +28,7 @@ pub const TENANT_SETTINGS_BYTES_MAX: usize = 1_024;
 pub const NAME_BYTES_MAX: usize = 64;
 /// Maximum length of an address, in bytes.
 pub const ADDRESS_BYTES_MAX: usize = 256;
-/// Maximum size of a signed audit head, in bytes.
+/// Maximum size of a signed tree head of an audit log, in bytes.
 pub const AUDIT_HEAD_BYTES_MAX: usize = 1_024;
 /// Maximum size of an encoded proposal, in bytes: the largest policy in hexadecimal, plus the
 /// envelope.
@@ -62,6 +62,6 @@ const _: () = assert!(SHARDS_MAX <= SHARD_IDS_MAX as usize);
 const _: () = assert!(POLICY_BYTES_MAX <= POLICIES_BYTES_MAX);
 const _: () = assert!(OBSERVER_RENEWALS_MIN <= OBSERVER_RENEWALS_TO_REPORT);
 const _: () = assert!(LEASE_MS_MIN < LEASE_MS_MAX && STEP_TIMEOUT_MS_MIN < STEP_TIMEOUT_MS_MAX);
-/// Maximum encoded size of one adopted shard in a proposal, in bytes.
+/// Maximum encoded size of one entry of `ExistingShardLayout` in a proposal, in bytes.
 const TAKEN_OVER_BYTES_MAX: usize = 30;
 const _: () = assert!(SHARDS_TAKEN_OVER_MAX * TAKEN_OVER_BYTES_MAX + 8_192 <= PROPOSAL_BYTES_MAX);

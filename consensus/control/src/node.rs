@@ -17,7 +17,7 @@ pub struct NodeSpec {
     pub name: String,
     /// The `host:port` of its RPC listener for clients.
     pub rpc_address: String,
-    /// The `host:port` at which other nodes reach its entities.
+    /// The `host:port` to which other nodes forward calls for its patients, devices and facilities.
     pub internal_address: String,
     /// The `host:port` of its Raft listener.
     pub raft_address: String,
@@ -29,8 +29,8 @@ pub struct NodeSpec {
     pub version: String,
     /// The features that its software supports.
     pub features: BTreeSet<Feature>,
-    /// The public key for the node's signatures on audit heads. The next owner of its shards uses
-    /// it to verify them (AUD-2).
+    /// The public key that verifies the node's signatures on audit log tree heads. The next owner
+    /// of the node's shards needs it (AUD-2).
     pub audit_key: PublicKey,
 }
 

@@ -108,8 +108,8 @@ pub enum Refusal {
         #[serde(with = "stored")]
         node: NodeId,
     },
-    /// The observer did not renew its own lease often enough during the observation, so the store
-    /// may have stalled.
+    /// The node that reported an expired lease did not renew its own lease often enough during the
+    /// observation, so the store may have stalled.
     #[error("the observer could not renew its own lease during the observation")]
     ObserverStalled,
     /// There is no such shard.
@@ -188,7 +188,7 @@ pub enum Refusal {
     /// The content does not match its digest.
     #[error("the content does not match its digest")]
     DigestDiffers,
-    /// A larger head of this shard's audit log is already anchored.
+    /// A tree head that covers more records of this shard's audit log is already recorded.
     #[error(
         "a head of size {size} is already anchored: the log was truncated or this head is stale"
     )]
@@ -196,7 +196,7 @@ pub enum Refusal {
         /// The size of the anchored head, in records.
         size: u64,
     },
-    /// A head with the same size but a different root is already anchored.
+    /// A tree head with the same size but a different Merkle root is already recorded.
     #[error("a different head of size {size} is already anchored: the log was forked")]
     AuditHeadForked {
         /// The size of both heads, in records.

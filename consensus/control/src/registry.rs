@@ -1,5 +1,5 @@
 //! Data that the control plane stores for other components without interpreting it: tenants,
-//! policies and audit heads.
+//! policies and the signed tree heads of audit logs.
 
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ pub struct Policy {
     pub content: Blob,
 }
 
-/// The latest anchored head of a shard's audit log (AUD-2).
+/// The latest recorded Merkle tree head of a shard's audit log (AUD-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditHead {
     /// The number of records in the log.

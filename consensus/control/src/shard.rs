@@ -72,7 +72,7 @@ pub enum HandOffCause {
     OwnerRestarted,
     /// The owner made no progress and was removed, or gave the shard up.
     Released,
-    /// The store contained a higher epoch than the plan.
+    /// The store contained a higher epoch than the control plane had assigned.
     EpochRaised,
 }
 
@@ -123,8 +123,8 @@ pub struct HandOff {
     /// The previous owner, which performs fence and drain. Only set during those steps, and cleared
     /// if that node fails.
     pub source: Option<ReleasingOwner>,
-    /// The shard that was merged into this one. The claim also writes the new epoch to its owner
-    /// row, so that the store rejects its previous owner from then on.
+    /// The shard that was merged into this one. The claim also writes the new epoch to that shard's
+    /// `own/{shard}` row, so that the store rejects its previous owner from then on.
     #[serde(with = "stored")]
     pub retires: Option<ShardId>,
     /// The shard that this one was split from, set until that shard is claimed. Only that claim
@@ -132,7 +132,7 @@ pub struct HandOff {
     /// it.
     #[serde(with = "stored")]
     pub waits_for: Option<ShardId>,
-    /// The shard that waits for this one to be claimed.
+    /// The upper half of a split, which waits for this shard to be claimed.
     #[serde(with = "stored")]
     pub frees: Option<ShardId>,
     /// The shard that covered part of this range before a split or merge, set until this shard is
@@ -266,8 +266,8 @@ impl Shard {
         Self { range: self.range, epoch: self.epoch, owner: None, hand_off: Some(hand_off) }
     }
 
-    /// Returns the record with the source's remaining steps skipped. The claim fences the source
-    /// instead.
+    /// Returns the record with the source's remaining steps skipped. This is safe because the store
+    /// rejects the source's commits after the new owner's claim.
     pub(crate) fn without_source(&self, at: Timestamp) -> Self {
         let mut shard = self.clone();
         if let Some(hand_off) = &mut shard.hand_off

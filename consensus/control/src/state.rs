@@ -179,7 +179,7 @@ impl ControlState {
         feature == Feature::BASE || self.features.contains(&feature)
     }
 
-    /// Returns the active features, excluding the base.
+    /// Returns the active features, excluding `Feature::BASE`.
     #[must_use]
     pub fn features(&self) -> &BTreeSet<Feature> {
         &self.features
@@ -251,8 +251,8 @@ impl ControlState {
         &self.policies
     }
 
-    /// Returns the latest anchored head of each audit log, including those of shards retired by a
-    /// merge.
+    /// Returns the latest recorded tree head of each audit log, including those of shards retired
+    /// by a merge.
     #[must_use]
     pub fn audit_heads(&self) -> &BTreeMap<ShardId, AuditHead> {
         &self.audit_heads

@@ -1,6 +1,7 @@
 //! Detects overdue hand-offs. The leader measures how long each shard has been waiting on its own
-//! monotonic clock. Timestamps in the plan come from other machines, and clock skew larger than the
-//! timeout would make hand-offs overdue either immediately or never (TIME-1, LIVE-1).
+//! monotonic clock. Timestamps in the control plane state come from other machines, and clock skew
+//! larger than the timeout would make hand-offs overdue either immediately or never (TIME-1,
+//! LIVE-1).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,7 @@
 //! The planner's projected view of the cluster: the load and shards of each node and zone after all
-//! running and planned moves. This prevents successive decisions from overloading one node.
+//! running and planned moves. This prevents successive decisions from overloading one node. A
+//! shard's cost is its load plus the fixed `Rules::shard_cost`. The cost of a node or zone is the
+//! sum over its shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +41,8 @@ impl NodeView {
         self.room.is_none_or(|room| self.cost.saturating_add(more) <= room)
     }
 
-    /// Returns the cost to move from this node to `other` to equalise their weighted costs.
+    /// Returns how much shard cost must move from this node to `other` to equalise their weighted
+    /// costs.
     pub(crate) fn equalising_cost(&self, other: &Self) -> u64 {
         let (ours, theirs) = (u128::from(self.cost), u128::from(other.cost));
         let (weight, other_weight) = (u128::from(self.weight), u128::from(other.weight));

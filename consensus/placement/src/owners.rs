@@ -179,9 +179,9 @@ fn best_fitting_shard(
         .copied()
 }
 
-/// Returns the busiest node and the gain from moving its smallest shard to the least busy node. The
-/// gain is the busiest node's current weighted cost minus that of the least busy node after the
-/// move.
+/// Returns the busiest node and the gain from moving its smallest shard to the least busy node.
+/// Weighted cost is a node's total shard cost divided by its weight. The gain is the busiest node's
+/// current weighted cost minus that of the least busy node after the move.
 fn best_gain(picture: &ProjectedCluster<'_>) -> Option<(NodeId, u128)> {
     let nodes = by_load(picture);
     let ((node, busy), (_, idle)) = (nodes.first()?, nodes.last()?);

@@ -70,9 +70,11 @@ pub struct Rules {
     /// Maximum share of the total load in one zone, in percent. The limit is raised if there are
     /// too few zones to meet it.
     pub zone_percent_max: u64,
-    /// Maximum load on the target of a drain, zone or balancing move, in percent of its capacity.
+    /// Maximum load of a node that receives a shard through draining, zone spreading or balancing,
+    /// in percent of the node's capacity.
     pub fill_percent_max: u64,
-    /// Maximum load on the target of a zone move, in percent of the mean.
+    /// Maximum load of a node that receives a shard from an overloaded zone, in percent of the mean
+    /// node load.
     pub strain_percent_max: u64,
     /// The fixed cost of a shard in addition to its load, in the unit of the loads. At least 1.
     pub shard_cost: u64,

@@ -208,7 +208,7 @@ impl<M: Machine> ControlPlane<M> {
     }
 
     /// Adds a running node as a learner, or updates its address. The node is first contacted to
-    /// obtain its disk incarnation.
+    /// obtain its incarnation, the random id of its Raft directory.
     ///
     /// # Errors
     /// Returns [`MembershipError`] on failure, in particular [`MembershipError::IdReused`] if the

@@ -196,9 +196,9 @@ impl Core {
     }
 
     /// Returns the read index if a majority confirms that this node is the leader. The inner value
-    /// is `None` while the log is empty. The index is the end of the log: in openraft 0.9, a
-    /// restarted leader continues to lead without knowing what it committed earlier, and would
-    /// otherwise return an index that is too low.
+    /// is `None` while the log is empty. The last log index is used instead of the commit index: in
+    /// openraft 0.9, a restarted leader continues to lead without knowing what it committed
+    /// earlier, and would otherwise return an index that is too low.
     pub(crate) async fn read_index_here(&self, deadline: Instant) -> Option<Option<u64>> {
         let response = tokio::time::timeout_at(deadline, self.raft.get_read_log_id()).await;
         let (read, _applied) = response.ok()?.ok()?;

@@ -119,9 +119,9 @@ impl From<SpawnError> for StartError {
 pub struct IdReused {
     /// The node id.
     pub node: u64,
-    /// The incarnation recorded by the cluster.
+    /// The disk identity recorded by the cluster.
     pub known: Incarnation,
-    /// The incarnation that the node presented.
+    /// The disk identity that the node presented.
     pub found: Incarnation,
 }
 

@@ -1,5 +1,5 @@
-//! Small checksummed files: the directory's identity, two copies of the vote, and a progress note
-//! that records how much of the log was durable. The log itself is in `log`, and snapshots are in
+//! Small checksummed files: the directory's identity, two copies of the vote, and a `ProgressNote`,
+//! which records how much of the log was durable. The log itself is in `log`, and snapshots are in
 //! `snapshot_file`.
 
 use std::path::{Path, PathBuf};
@@ -21,7 +21,8 @@ const FORMAT: u32 = 1;
 const IDENTITY_MAGIC: u32 = u32::from_le_bytes(*b"MRID");
 const VOTE_MAGIC: u32 = u32::from_le_bytes(*b"MRVT");
 const NOTE_MAGIC: u32 = u32::from_le_bytes(*b"MRNT");
-/// The offset between the two copies, chosen so that writing one never touches the other's page.
+/// The offset between the two copies of a record in a file, chosen so that writing one never
+/// touches the other's page.
 const COPY_DISTANCE_BYTES: u64 = 4_096;
 
 /// Encodes 64-bit fields as a record, preceded by a magic number, a checksum and the format
@@ -179,8 +180,8 @@ fn read_copy(file: &dyn DiskFile, copy: u64) -> Result<Option<[u64; 4]>, DiskErr
 }
 
 /// A record of how much of the log was durable and committed. It is written after the log and is
-/// not synced. A stale or missing note is harmless. If the note records more than the log contains,
-/// the log has lost its tail.
+/// not synced. It may safely be stale or missing. If it is ahead of the log, the log has lost its
+/// tail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct ProgressNote {
     /// The sequence number of the last durable block.

@@ -53,7 +53,8 @@ impl Handler for NodeHandler {
 
 const STOPPED: Response = Response::Refused(RequestRefusal::Stopped);
 
-/// Returns whether the leader or candidate named in the ballot is the node that sent the request.
+/// Returns whether the leader or candidate named in the ballot (the Raft vote) is the node that
+/// sent the request.
 fn is_sent_by_ballot_owner(from: NodeId, ballot: Ballot) -> bool {
     let own = from.0 == ballot.node;
     if !own {

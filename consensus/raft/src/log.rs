@@ -144,7 +144,7 @@ impl Log {
         Ok(())
     }
 
-    /// Records the committed position and the last durable block in the progress note. The note is
+    /// Records the committed position and the last durable block in the progress file. That file is
     /// not synced, because losing it is harmless.
     pub(crate) fn record_committed(
         &mut self,

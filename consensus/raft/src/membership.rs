@@ -127,8 +127,7 @@ impl Core {
         let member = Member { address, incarnation: found };
         match membership.get_node(&node) {
             Some(present) if *present == member => Ok(()),
-            // The node is already a member with the same disk incarnation, so only update its
-            // address.
+            // The node is already a member with the same disk identity, so only update its address.
             Some(_moved) => {
                 self.write(ChangeMembers::SetNodes(BTreeMap::from([(node, member)]))).await
             }

@@ -25,7 +25,7 @@ pub(crate) struct Batch {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Outcomes(pub(crate) Vec<Vec<u8>>);
 
-/// The address and disk incarnation of a member.
+/// The address and disk identity of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Member {
     pub(crate) address: String,

@@ -1,5 +1,6 @@
 //! Implements openraft's state machine trait: applies entries in order, and builds, stores and
-//! installs snapshots. It also records each node id's disk incarnation from the membership entries.
+//! installs snapshots. It also records each node id's disk incarnation (the random id of the node's
+//! Raft directory) from the membership entries.
 
 use std::collections::BTreeMap;
 use std::io::Cursor;

@@ -28,7 +28,7 @@ pub enum Role {
 pub struct MemberStatus {
     /// The member's address.
     pub address: String,
-    /// The member's disk incarnation.
+    /// The random id of the member's Raft directory, which reveals a replaced disk.
     pub incarnation: Incarnation,
     /// Whether the member is a voter.
     pub votes: bool,
@@ -43,7 +43,7 @@ pub struct MemberStatus {
 pub struct Status {
     /// The node's id.
     pub node: NodeId,
-    /// The node's disk incarnation.
+    /// The random id of the node's Raft directory.
     pub incarnation: Incarnation,
     /// The node's role.
     pub role: Role,

@@ -1,7 +1,7 @@
 //! Planted bugs for mutation testing of the simulator. Patches stored with the simulator insert
 //! small, realistic bugs into a copy of the source under `target/`, from which one simulator
-//! containing all of them is built. The real source contains none of them. The catalogue describes
-//! each bug, and each simulator run selects which one is active.
+//! containing all of them is built. The real source contains none of them. A catalogue in
+//! `sim/runner/mutations` describes each bug, and each simulator run selects which one is active.
 
 use std::collections::BTreeMap;
 use std::fs;

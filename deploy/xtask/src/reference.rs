@@ -53,7 +53,8 @@ pub(crate) fn check(root: &Path) -> Result<()> {
 }
 
 fn run_generator(root: &Path, generator: Generator) -> Result<Vec<u8>> {
-    // Selecting the whole workspace gives the features of the test build, which is then reused.
+    // Build with `--workspace`, so that Cargo enables the same features as in the test build and
+    // reuses its artifacts.
     let build = |target: [&str; 2]| {
         let arguments = ["build", "--quiet", "--workspace"];
         capture_stdout(Command::new("cargo").args(arguments).args(target).current_dir(root))

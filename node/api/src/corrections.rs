@@ -1,8 +1,8 @@
 //! Corrections of misfiled data: move, retract, split and revert (PAT-15, ID-1).
 //!
-//! A correction is planned from the stored records and committed to both patients in one atomic
-//! group, so there is no intermediate state to recover. If a record changes between the plan and
-//! the commit, the correction is planned again.
+//! A correction is planned from the stored records and committed to both patients atomically, so
+//! there is no intermediate state to recover. If a record changes between the plan and the commit,
+//! the correction is planned again.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -14,7 +14,6 @@
 //! | `duplicates` | finds moved items that the target already has |
 //! | `changes` | turns the changes to one record into a command |
 //! | `commit`, `index` | check access, commit, and look up corrections |
-//! | `lookup` | redirects or rejects later messages about corrected items |
 //! | `overlays` | finds records that contain more than one person |
 
 mod changes;
@@ -71,7 +70,7 @@ pub(crate) enum Operation {
     Revert,
 }
 
-/// The items that the user selected.
+/// The items (FHIR resources and observations) that the user selected.
 pub(crate) struct Selection {
     pub(crate) items: BTreeSet<ResourceKey>,
     /// Selects the items that these messages created.

@@ -65,13 +65,13 @@ const NOT_SEARCHED: (&str, &str) = (
 /// One copy to remove.
 #[derive(Serialize, Deserialize)]
 enum Task {
-    /// Asynchronous responses and bulk exports.
+    /// The stored results of `respond-async` requests and bulk exports.
     Answers,
     Resource(Target),
     Quarantined(quarantined::Item),
 }
 
-/// The stored form of a task.
+/// A `Task` as it is persisted, so that it can be resumed after a restart.
 #[derive(Serialize, Deserialize)]
 struct Pending {
     patient: String,
@@ -79,7 +79,7 @@ struct Pending {
     task: Task,
 }
 
-/// The locations that the erasure did not reach.
+/// The storage locations that may still contain the patient's data, each with the reason.
 #[derive(Default)]
 struct Report(Vec<UnreachedPlace>);
 
@@ -139,7 +139,7 @@ impl Copies {
         Ok(Self { gateway: gateway.clone(), patient: patient.clone(), tasks: keyed, report })
     }
 
-    /// Drops the list, because this request did not erase the record.
+    /// Deletes the stored list of copies, because this request did not erase the record.
     pub(crate) async fn discard(&self) -> Result<(), SubmitError> {
         let rows = self.tasks.iter().map(|(key, _)| Mutation::clear(key.clone())).collect();
         self.gateway.runtime.write_counts(rows).await
@@ -153,8 +153,8 @@ impl Copies {
         Ok(self.report.0)
     }
 
-    /// Removes the copies of the erased record, and returns the locations that could not be
-    /// reached.
+    /// Removes the copies of the erased record, and returns the locations that may still contain
+    /// the patient's data.
     pub(crate) async fn remove(self) -> Vec<UnreachedPlace> {
         let Self { gateway, patient, tasks, mut report } = self;
         for (key, task) in tasks {

@@ -1,4 +1,5 @@
-//! Starts and stops a node: store, audit key, runtime, gateways, anchors.
+//! Starts and stops a node: its store, audit signing key, actor runtime, protocol gateways and
+//! audit anchoring (copying the audit logs' signed tree heads out of the store).
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -134,7 +135,7 @@ pub async fn assemble(environment: Environment, config: NodeConfig) -> Result<No
     Ok(node)
 }
 
-/// Initialises the store state that is required before the first message is ingested.
+/// Sets up the Encounter backfill, stored accounts and outbound HL7 v2 before ingestion starts.
 async fn prepare_intake(gateway: &Gateway) {
     node_hl7::message::register_backfill(gateway);
     node_gateway::account_sync::begin(gateway).await;

@@ -1,7 +1,7 @@
-//! Anchors audit heads outside the store (AUD-2) by periodically appending the latest signed head
-//! of every shard to a file. The file reveals a truncated or rolled-back log, which the store alone
-//! cannot. A cluster also anchors heads in its Raft state. On a standalone node, copy the file to
-//! another machine.
+//! Anchors the audit logs outside the store (AUD-2) by periodically appending each shard's latest
+//! signed Merkle tree head (log size and root hash) to a file. The file reveals a truncated or
+//! rolled-back log, which the store alone cannot. A cluster also anchors heads in its Raft state.
+//! On a standalone node, copy the file to another machine.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -113,7 +113,7 @@ impl AuditFeed {
     }
 
     async fn send_pending(&self, connection: &mut Option<BoxedDuplex>) -> io::Result<()> {
-        // The heads bound what is sent, because all audit records up to a shard's head are durable.
+        // Send only up to each shard's signed tree head, because those records are durable.
         let heads = self.runtime.anchor_heads().await.map_err(to_io_error)?;
         for head in heads {
             let (shard, size) = (head.head.shard.0, head.head.size);

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 
 use crate::config::NodeConfig;
 
-/// The delay before unfinished work on records is retried.
+/// The delay before `complete_records` retries its unfinished work.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Starts the tasks that the configuration enables. They end when the node stops.
@@ -35,8 +35,8 @@ pub(crate) fn start(
     chores
 }
 
-/// Backfills derived data that earlier releases did not create. If the node stops first, the
-/// backfill resumes at the next start.
+/// Backfills the search index entries, security labels and Encounter resources of data from earlier
+/// releases. If the node stops first, the backfill resumes at the next start.
 async fn backfill_legacy_data(gateway: Gateway, mut stopping: watch::Receiver<bool>) {
     let completing = async {
         // A node that still runs an earlier release keeps creating encounters without the derived

@@ -40,7 +40,7 @@ const LOG: &str = "log";
 const CONTENTS: &str = "backup.json";
 /// The directory that contains the keys.
 const KEYS: &str = "keys";
-/// The key that signs audit heads, wrapped by the root key.
+/// The key that signs audit log tree heads, wrapped by the root key.
 const SIGNING_KEY: &str = "audit-signing.wrapped";
 const FORMAT: u32 = 1;
 /// The size of the read buffer, in bytes.
@@ -128,7 +128,8 @@ pub async fn back_up_with(
     let source = if folder.has_store() { images.source(directory)? } else { None };
     disk.create_dir(to)?;
     copy_keys(directory, to).await?;
-    // Copy the anchors before the store, so that the copied logs contain everything anchored.
+    // Copy the anchor file (the audit logs' signed tree heads) before the store, so that no copied
+    // head is ahead of the copied audit logs.
     let mut paths = Vec::new();
     let anchors = audit_anchor::path(&directory.data);
     for file in [anchors, signing_key::public_path(&directory.data)] {

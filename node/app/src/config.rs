@@ -46,7 +46,7 @@ pub enum StoreConfig {
         prefix: String,
     },
     /// A store that the caller opens, and closes after the node has stopped. The simulator uses
-    /// this for its recorder and its FoundationDB.
+    /// this to supply a recording wrapper or a simulated FoundationDB.
     Given(GivenStore),
 }
 
@@ -165,8 +165,8 @@ pub struct NodeConfig {
     /// The TLS settings for HL7 v2 receivers, by receiver name. The receivers are defined in the
     /// gateway limits.
     pub receivers_tls: BTreeMap<String, Arc<TlsConfig>>,
-    /// Whether the node continuously builds access baselines from its audit logs. If not, a request
-    /// for unusual accesses has to wait while they are built. Default off.
+    /// Whether the node continuously builds per-user access baselines from its audit logs. If not,
+    /// a request for unusual accesses has to wait while they are built. Default off.
     pub reads_habits: bool,
     /// The number of RPC threads. 0 means half the machine's cores, and at least one.
     pub rpc_threads: usize,
@@ -178,7 +178,8 @@ pub struct NodeConfig {
     pub runtime: RuntimeConfig,
     /// The gateways' limits.
     pub ingest: IngestLimits,
-    /// The interval between writes of audit heads to the anchor file, in seconds. Default 2.
+    /// The interval between writes of the audit logs' signed tree heads to the anchor file, in
+    /// seconds. Default 2.
     pub anchor_interval_seconds: u64,
     /// The time allowed for in-flight work when the node stops, in milliseconds. Default 10 000.
     pub grace_ms: u64,

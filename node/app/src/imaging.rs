@@ -78,7 +78,7 @@ fn record_location(disk: &dyn Disk, data: &Path, imaging: &ImagingConfig) -> Res
     replace_file(disk, data, LOCATION_FILE, location.unwrap_or_default().as_bytes())
 }
 
-/// Reconciles the image archive.
+/// The reconciliation check that verifies, and optionally repairs, the image archive.
 pub(crate) struct ImageCheck(pub(crate) Arc<Archive>);
 
 impl Check for ImageCheck {

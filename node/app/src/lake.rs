@@ -53,7 +53,8 @@ impl Check for LakeCheck {
     }
 }
 
-/// Starts the task that writes a lake until `stopping` is set, and registers the lake's check.
+/// Starts the task that writes a lake until `stopping` is set, and registers the check that
+/// compares the lake with the journal during reconciliation.
 pub(crate) fn writer(
     gateway: &Gateway,
     job: &Job,

@@ -1,6 +1,6 @@
 //! Offline checks of a possibly corrupt data directory, without starting a node. Verifies the
-//! store's files, and the audit logs against their signed heads and external anchors. `folder`
-//! determines the kind of the directory.
+//! store's files, and the audit logs against their signed tree heads, including the copies in the
+//! anchor file outside the store. The `folder` module determines the kind of the directory.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -128,8 +128,8 @@ async fn audit_keys(
     let (disk, data) = (&*directory.disk, &*directory.data);
     let own = signing_key::public_key(disk, data)?;
     if own.is_none() && read_file(disk, &audit_anchor::path(data))?.is_some() {
-        // Anchors without a key mean that the key was lost: the node would now sign with a
-        // different one.
+        // The anchor file has signed heads but there is no signing key, so the key was lost. The
+        // node would now sign with a different one.
         return Err(NodeError::SigningKey);
     }
     // Ignore an error here: the recorded keys may have been lost to corruption, which the following
@@ -139,8 +139,8 @@ async fn audit_keys(
     Ok(keys)
 }
 
-/// Returns the shards that have an audit log. Anchored shards are included, because the store's own
-/// list may have been lost.
+/// Returns the shards that have an audit log. Shards that appear in the anchor file are included,
+/// because the store's own list may have been lost.
 async fn logs(reader: &dyn Snapshot, anchors: &[SignedTreeHead]) -> BTreeSet<u16> {
     let at_first = trail::shard_count(reader).await.ok().flatten().unwrap_or(0);
     let claimed = trail::shards(reader).await.unwrap_or_default();

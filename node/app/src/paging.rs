@@ -1,7 +1,8 @@
-//! Alert paging. Assigns the ward's call list to new alerts and sends calls to the site's paging
-//! system. Raising an alert never waits for paging: the commit that raises it adds the patient to a
-//! queue in the store, and the shard's owner processes that queue. A call that was in progress when
-//! a node stopped is resent with the same idempotency key.
+//! Alert paging. Assigns the ward's call list (its escalation steps) to new alerts and sends calls
+//! (pager notifications) to the site's paging system. Raising an alert never waits for paging: the
+//! commit that raises it adds the patient to a queue in the store, and the shard's owner processes
+//! that queue. A call that was in progress when a node stopped is resent with the same idempotency
+//! key.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -139,8 +140,8 @@ impl Paging {
         self.deliver_calls(pages).await
     }
 
-    /// Assigns to each alert without a call list the list of the ward where it was raised. Returns
-    /// whether any was assigned.
+    /// Gives each alert that has no call list yet the call list of the ward where it was raised.
+    /// Returns whether any alert received one.
     async fn assign_call_lists(
         &self,
         patient: &EntityId,

@@ -1,4 +1,5 @@
-//! Reconciliation of a data directory that is not in use by a node.
+//! Offline reconciliation: compares the search index, lake and image archive with the journal, in a
+//! data directory that no node is using.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -26,7 +26,7 @@ const REVOKED_WITHIN_MS: u64 = 5_000;
 const _: () = assert!(2 * POLL_INTERVAL_MS < REVOKED_WITHIN_MS);
 /// The interval at which a starting node polls for its cluster's policies, in milliseconds.
 const STARTUP_POLL_MS: u64 = 20;
-/// The key of the row that lists revoked names with their revocation times.
+/// The key of the row that lists revoked principals and sessions with their revocation times.
 const REVOKED: &str = "ended";
 /// The maximum number of attempts to update the revocation row.
 const TRIES_MAX: usize = 8;

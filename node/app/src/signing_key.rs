@@ -1,6 +1,6 @@
-//! The key that signs audit heads (AUD-2). It is generated once and stored outside the store, so
-//! that write access to the store is not enough to forge signatures. The public key is stored next
-//! to it.
+//! The key that signs the Merkle tree heads of the audit logs (AUD-2). It is generated once and
+//! stored outside the store, so that write access to the store is not enough to forge signatures.
+//! The public key is stored next to it.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
 //! Registered SMART apps: their entries in the directory file, and the scopes that they can be
-//! granted. `scope` decides what a granted scope allows.
+//! granted. The `scope` module decides what a granted scope allows.
 
 use jsonwebtoken::jwk::JwkSet;
 use schema_types::ids::TenantId;
@@ -41,7 +41,8 @@ pub struct RegisteredApp {
     pub redirect_uris: Vec<String>,
     /// The maximum scopes that the app can be granted, separated by spaces.
     pub scopes: String,
-    /// The URL at which an EHR launch starts. If empty, the app is not offered in the chart.
+    /// The URL at which an EHR launch starts. If empty, the app cannot be launched from the
+    /// console's patient chart.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub launch_url: String,
     /// The purpose of use of the app's requests, except when patients use it for their own record.

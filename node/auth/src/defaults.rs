@@ -1,4 +1,4 @@
-//! Default values of directory entries.
+//! Default values of entries in the identity directory file.
 
 use jsonwebtoken::jwk::JwkSet;
 use schema_types::ids::TenantId;

@@ -47,8 +47,8 @@ pub struct Account {
     pub password: String,
     /// The TOTP secret for one-time codes (RFC 6238), in base32.
     pub codes: String,
-    /// The record key of the user's own patient record, used to detect accesses by colleagues. With
-    /// the role `patient`, it is the record that the user may access.
+    /// The record key of the user's own patient record, used to detect when colleagues access that
+    /// record. With the role `patient`, it is the record that the user may access.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub record: String,
     /// The id of the FHIR Practitioner that describes the user, for consents and `fhirUser`.

@@ -119,7 +119,8 @@ struct PolicyQuery<'a> {
     relation: Relation,
 }
 
-/// The relation of the resource to the request, in addition to its kind and facility.
+/// A classification of the accessed resource that affects the policy decision, in addition to the
+/// resource's kind and facility.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
     None,
@@ -144,9 +145,8 @@ impl Relation {
                 if REFERENCE_TYPES.contains(&name.split('.').next().unwrap_or(name)) {
                     Self::Directory(reference_data)
                 } else if ask.facts.facilities.is_empty() {
-                    // The facts are empty, so the request is about the resource type only. A
-                    // request for a directory's content would list the directory itself in its
-                    // facts.
+                    // The request checks access to the resource type only. A request for the
+                    // directory's content would list the directory in `facts.facilities`.
                     Self::Directory(types)
                 } else if PAYMENT_TYPES.contains(&name) {
                     Self::Directory(payments)
@@ -175,8 +175,8 @@ impl Policies {
     /// Returns a [`PolicyError`] with the position of the problem.
     pub fn new(text: &str) -> Result<Self, PolicyError> {
         let policies = PolicySet::from_str(text).map_err(|error| PolicyError::at(text, &error))?;
-        // Evaluate a probe now. A name that Cedar rejects would otherwise cause every request to be
-        // denied.
+        // Evaluate a dummy query now, to fail early. An entity or action name that Cedar rejects
+        // would otherwise cause every request to be denied.
         PolicyQuery::probe().decide(&policies)?;
         Ok(Self(Mutex::new(CachedPolicies {
             policies: Arc::new(policies),

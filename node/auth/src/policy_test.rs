@@ -1,5 +1,5 @@
-//! Tests the default policies for every combination of role, desk or entity, action, purpose and
-//! facility.
+//! Tests the default policies for every combination of role, resource (a functional area or an
+//! entity), action, purpose and facility.
 
 use actors_core::Facts;
 use schema_types::ids::{EntityId, PrincipalId, TenantId};

@@ -80,7 +80,7 @@ impl Identity {
         }
     }
 
-    /// Returns the authority under which the caller's commands run.
+    /// Returns the caller's grant as the `Authority` against which actors authorise commands.
     #[must_use]
     pub fn authority(&self) -> Authority {
         Authority::Granted(Arc::clone(&self.grant))

@@ -1,5 +1,6 @@
 //! Cold-start benchmarks. `recovery` measures the restart of a node that was killed while writing.
-//! `memory` measures the memory per passivated and per active patient, and the activation time.
+//! `memory` measures the memory per passivated (unloaded) and per active patient actor, and the
+//! activation time.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -65,7 +65,7 @@ impl Caller for AnyCaller {
     }
 }
 
-/// The load generator of a contestant.
+/// The load generator of one implementation under comparison.
 pub enum Worker {
     /// Asynchronous callers that wait for responses.
     Callers(Vec<AnyCaller>, Pace),

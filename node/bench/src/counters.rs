@@ -13,9 +13,9 @@ pub struct Counters {
     pub fsyncs: u64,
     /// Bytes written to the store's log.
     pub log_bytes: u64,
-    /// Batches that the committer committed.
+    /// The number of group commit batches.
     pub batches: u64,
-    /// The number of commit units in those batches.
+    /// The number of commands whose writes were in those batches.
     pub units: u64,
     /// Rows that those batches wrote or cleared.
     pub rows: u64,

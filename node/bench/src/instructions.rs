@@ -24,8 +24,8 @@ use crate::report::{Report, ratio};
 
 /// The number of callers, each with its own patient.
 const CALLERS: u64 = 32;
-/// The number of observations per caller in each of the two runs. They differ by 64, the number
-/// after which a patient's snapshot is due.
+/// The number of observations per caller in each of the two runs. They differ by 64, the interval
+/// between snapshots of a patient's state, so the difference includes one snapshot per patient.
 const ROUNDS: [u64; 2] = [10, 74];
 /// The allowed deviation from the expected count, in percent.
 const TOLERANCE_PERCENT: u64 = 3;

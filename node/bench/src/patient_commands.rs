@@ -189,7 +189,8 @@ pub async fn submit(
     gateway.runtime.submit::<Patient>(envelope, attachments).await.map(|_| ())
 }
 
-/// Waits until the node stops committing, which means that the outbox has been delivered.
+/// Waits until the node stops committing, which means that all pending messages between actors have
+/// been delivered.
 pub async fn wait_until_idle(gateway: &Gateway) {
     let committed = || gateway.runtime.metrics().units_committed.get();
     let mut before = committed();

@@ -9,8 +9,8 @@ pub(super) fn is_missing_value(text: &str) -> bool {
 }
 
 /// The meaning of the separator in a number that contains only dots or only commas. It must be
-/// inferred from the entire column: `1.234` has a thousands separator next to `980`, but a decimal
-/// point next to `0.98`.
+/// inferred from the entire column: `1.234` has a thousands separator in a column that also has
+/// `980`, but a decimal point in one that also has `0.98`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Separator {
     Decimal,

@@ -61,7 +61,7 @@ pub(super) fn series(
             let columns = distinguishing_columns(grid, before.at, at, columns);
             return Err(TableError::Doubled { first, second: *row, when, columns });
         }
-        // The sum is missing if either part is missing.
+        // The sum is missing if the count of either row is missing.
         before.count = before.count.zip(count).map(|(before, count)| before + count);
     }
     let count_name = &grid.names[columns.count];

@@ -57,8 +57,8 @@ fn ears_thresholds_match_r_surveillance() {
     }
 }
 
-/// The C3 sum of scores is 4.5385 in steps 12 to 14, 2.0682 in 15, 4.4363 in 16 and 17, and 2.3680
-/// in 18.
+/// The test statistic of the EARS C3 method is 4.5385 in steps 12 to 14, 2.0682 in 15, 4.4363 in 16
+/// and 17, and 2.3680 in 18.
 #[test]
 fn c3_signals_immediately_and_persists() {
     let checked = Method::C3.check(&days(COUNTS.to_vec()), &AS_IN_R).unwrap();

@@ -92,7 +92,7 @@ fn historical_outbreaks_are_detected_before_their_peak() {
 fn false_alarms_are_rare_in_daily_series() {
     let mut chance = Chance(20);
     let settings = Settings::default();
-    // The limits are in the order CUSUM, C1, C2, C3.
+    // For each mean daily count, the false alarm limits of CUSUM and of EARS C1, C2 and C3.
     let sizes = [(0.3, [0.5; 4]), (4.0, [2.0, 9.0, 9.0, 35.0]), (40.0, [1.0, 2.0, 2.0, 10.0])];
     for (mean, most) in sizes {
         let values = (0..3_650).map(|day| {

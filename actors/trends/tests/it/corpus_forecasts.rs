@@ -11,7 +11,8 @@ use crate::corpus;
 /// Accuracy statistics accumulated over many forecasts.
 #[derive(Debug, Default)]
 struct Reached {
-    /// Sums of errors, each scaled by the seasonal naive error on the training data (MASE).
+    /// Sums of errors, each scaled by the seasonal naive error on the training data (for the mean
+    /// absolute scaled error, MASE).
     scaled: f64,
     scaled_naive: f64,
     forecasts: f64,

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use crate::process::{pause, tool};
 
 const BYTES: u64 = 512 << 20;
-/// A file that is written and never synced.
+/// A file that is written without a sync before a power cut, to prove that the cut loses data.
 const UNSYNCED: &str = "unsynced";
 
 /// A mounted file system, unmounted when dropped.

@@ -196,7 +196,8 @@ fn power_cut(site: &mut Site) -> Result<()> {
     site.nodes().iter_mut().try_for_each(NodeProcess::start)
 }
 
-/// Offsets the victim's wall clock and waits until its ACKs show the new time.
+/// Offsets the wall clock of the node that faults target, and waits until its ACKs show the new
+/// time.
 fn set_clock(site: &mut Site, off_seconds: i64) -> Result<()> {
     let file = site.clock_file(site.victim);
     std::fs::write(file.with_extension("new"), format!("{off_seconds:+}"))?;

@@ -30,7 +30,8 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
             .collect();
         let to = &others[usize::try_from(random.below(u64::try_from(others.len())?))?];
         let number = shard["shard"].as_u64().context("a shard without a number")?;
-        // The move can fail if the planner has just moved the shard; in that case, try another.
+        // The move can fail if the cluster's own shard balancing has just moved the shard; in that
+        // case, try another.
         if loaded.cluster.move_shard(0, number, to).is_ok() {
             outcome.faults += 1;
         }

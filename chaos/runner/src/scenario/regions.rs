@@ -80,8 +80,8 @@ fn regions() -> String {
     format!("usable_regions=2 regions={}", regions.to_string().replace('"', "\\\""))
 }
 
-/// Waits until every data centre has its role and both regions are fully replicated. A new database
-/// accepts writes long before that.
+/// Waits until `ACTIVE` is the primary data centre and both regions are fully replicated. A new
+/// database accepts writes long before that.
 fn wait_until_replicated(loaded: &LoadedCluster, database: &Database) -> Result<()> {
     let is_whole = |status: Value| {
         let lag_seconds = status["datacenter_lag"]["seconds"].as_f64();

@@ -70,7 +70,8 @@ pub(crate) fn run(run: &Run) -> Result<Outcome> {
     Ok(outcome)
 }
 
-/// Performs the upgrade, rollback and final upgrade, running each mix of releases for `mixed`.
+/// Performs the upgrade, rollback and final upgrade, running each mixed-version stage for the
+/// duration `mixed`.
 fn run_upgrade_steps(
     cluster: &mut Cluster,
     old: &Path,
@@ -85,8 +86,8 @@ fn run_upgrade_steps(
     };
     replace(cluster, 0, new)?;
     upgrade(cluster, "hold")?;
-    // Run the first search now. Data that the older nodes store afterwards must also become
-    // searchable.
+    // Search before the other nodes are upgraded. This tests that data which they store after the
+    // first search also becomes searchable.
     let node = cluster.nodes[0].http;
     let is_found = |_: &Cluster| Ok(http::get(node, "/fhir/Condition?code=c0")?.status == 200);
     cluster.wait_until("data stored by the earlier release did not become searchable", is_found)?;

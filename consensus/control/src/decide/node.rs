@@ -85,9 +85,10 @@ pub(super) fn start(scene: DecisionContext<'_>, start: &NodeStart) -> DecisionRe
     done(CommandReply::Node(node), events)
 }
 
-/// Updates a shard of a node that has restarted. An earlier incarnation may still be running, so
-/// shards that the node owns get a new epoch. For shards that it was releasing, its remaining steps
-/// are skipped, and the new owner's claim fences it off (OWN-1).
+/// Updates a shard of a node that has restarted. The node's previous process may still be running,
+/// so a shard that the node owns gets a new epoch. If the node was releasing the shard, the node's
+/// remaining hand-off steps are skipped, and the new owner's claim makes the store reject the
+/// previous process (OWN-1).
 fn reassign_after_restart(
     scene: DecisionContext<'_>,
     node: NodeId,

@@ -1,7 +1,8 @@
 //! Commands that split and merge shards online. Both are hand-offs from the owner to itself, so the
-//! old epochs are fenced before any new shard serves the same hashes (OWN-1). In a split, the upper
-//! half waits until the lower half is claimed, because that claim fences the old owner of both
-//! halves. In a merge, the claim writes both owner rows.
+//! store rejects commits in the old epochs before any new shard serves the same hashes (OWN-1). In
+//! a split, the lower half retains the shard id, so only its claim (the write of the new epoch to
+//! `own/{shard}`) fences the old epoch. The upper half waits for that claim. In a merge, the claim
+//! writes the `own/{shard}` rows of both shards.
 
 use schema_types::cluster::NodeId;
 use schema_types::ids::ShardId;

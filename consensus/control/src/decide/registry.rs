@@ -1,5 +1,5 @@
-//! Commands for data that the control plane stores for other components: tenants, policies and
-//! audit heads.
+//! Commands for data that the control plane stores for other components: tenants, policies and the
+//! signed tree heads of audit logs.
 
 use sha2::{Digest, Sha256};
 

@@ -84,9 +84,9 @@ pub(super) fn release(scene: DecisionContext<'_>, holding: ShardEpoch) -> Decisi
     }
 }
 
-/// Applies a step report. The report is only valid if it is for the step that is due, in the plan's
-/// epoch, and from the node responsible for that step. Late or early reports, and reports from
-/// other nodes, have no effect.
+/// Applies a step report. The report is only valid if it is for the step that is due, in the
+/// shard's current epoch, and from the node responsible for that step. Late or early reports, and
+/// reports from other nodes, have no effect.
 pub(super) fn report(scene: DecisionContext<'_>, report: StepReport) -> DecisionResult {
     let shard = report.shard;
     let record = shard_in_epoch(scene, shard, report.epoch)?;
@@ -117,7 +117,8 @@ fn unblock_waiting_shard(scene: DecisionContext<'_>, hand_off: &HandOff) -> Opti
     Some(shard_changed(waiting, ShardChange::Freed, record))
 }
 
-/// Looks up a shard and checks that it is in the given epoch.
+/// Looks up a shard and checks that it is in the given epoch. If not, the command is ignored rather
+/// than rejected.
 fn shard_in_epoch<'a>(
     scene: DecisionContext<'a>,
     shard: ShardId,
@@ -133,8 +134,8 @@ fn shard_in_epoch<'a>(
     Ok(record)
 }
 
-/// Handles a claim that found a higher epoch in the store, which happens when a new plan was
-/// created for an existing store. The claiming node is assigned an epoch above the stored one.
+/// Handles a claim that found a higher epoch in the store, which happens when a new cluster was
+/// formed on an existing store. The claiming node is assigned an epoch above the stored one.
 pub(super) fn raise_epoch(
     scene: DecisionContext<'_>,
     node: NodeId,

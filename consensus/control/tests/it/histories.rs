@@ -45,7 +45,7 @@ enum Happening {
         epoch: i8,
         step: u8,
     },
-    /// The store contains a higher epoch than the plan.
+    /// The store contains a higher epoch than the control plane has assigned.
     StoreAhead(u8, u8),
 }
 

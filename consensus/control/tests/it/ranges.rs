@@ -118,7 +118,7 @@ fn split_is_rejected_when_shard_ids_are_exhausted_lim_1() {
     assert_eq!(world.refusal(split(&world, 0)), refusal);
 }
 
-/// The plan that split and merged the shards is lost, but the store still records their ranges.
+/// The control plane state is lost after splits and merges, but the store still has the ranges.
 #[test]
 fn cluster_can_be_formed_over_unequal_shards() {
     const COUNT: ShardCount = ShardCount(4);

@@ -1,6 +1,6 @@
 //! A test harness for the control plane. It models the store's owner rows and nodes that perform
-//! their due steps, and checks the invariants after every command. A node only drops a shard when
-//! it drains it, so every node can act as a stale owner (zombie).
+//! their due steps, and checks the invariants after every command. A modelled node believes that it
+//! owns a shard until it performs the drain step, so any node can become a stale owner (zombie).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,6 @@
 //! A log block: the data written by one append, truncation or purge, with one checksum and one
-//! sync. `writer` places blocks in files, and `index` interprets them.
+//! sync. The `writer` module appends blocks to segment files, and the `index` module applies them
+//! to the in-memory index.
 
 use crate::codec;
 use crate::limits::BLOCK_ALIGNMENT_BYTES;

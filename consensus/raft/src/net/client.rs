@@ -47,7 +47,7 @@ type PendingResponses = BTreeMap<u64, oneshot::Sender<Result<Response, CallError
 pub(crate) struct PeerAddress {
     pub(crate) node: NodeId,
     pub(crate) address: String,
-    /// The disk incarnation that the peer must have.
+    /// The incarnation (the random id of its Raft directory) that the peer must have.
     pub(crate) incarnation: Incarnation,
 }
 

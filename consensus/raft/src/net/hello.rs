@@ -1,6 +1,6 @@
 //! The connection handshake. The first frame identifies the cluster, the sender, the recipient and
-//! the disk incarnation. Nodes of other clusters, and node ids reused with another disk, are
-//! rejected before any request is read.
+//! the disk incarnation (the random id of a node's Raft directory). Nodes of other clusters, and
+//! node ids reused with another disk, are rejected before any request is read.
 
 use std::io;
 use std::time::Duration;

@@ -27,7 +27,7 @@ pub(crate) type ResponseFuture = Pin<Box<dyn Future<Output = Response> + Send>>;
 pub(crate) trait Handler: Send + Sync + 'static {
     /// Handles a request.
     fn handle(&self, from: NodeId, request: Request) -> ResponseFuture;
-    /// Returns the disk incarnation recorded for a node id.
+    /// Returns the disk identity recorded for a node id.
     fn known_incarnation(&self, node: NodeId) -> Option<Incarnation>;
     /// Reports that the cluster has this node's id bound to another disk.
     fn reused(&self, reused: IdReused);

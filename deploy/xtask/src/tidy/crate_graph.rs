@@ -1,7 +1,7 @@
 //! Checks dependencies between crates. Each crate has a level, some dependencies are forbidden
-//! regardless of level, some third-party crates are restricted to their owners, and core crates
-//! must not perform I/O. Only direct dependencies are checked, since transitive ones consist of
-//! direct ones.
+//! regardless of level, some third-party crates are restricted to specific workspace crates, and
+//! core crates must not perform I/O. Only direct dependencies are checked, since transitive ones
+//! consist of direct ones.
 
 use super::Finding;
 use crate::repository::{Dependency, Package, Repository};

@@ -1,5 +1,5 @@
-//! Checks that all three entity crates have the same file layout, so that they can be navigated in
-//! the same way. The content of the files is left to code review.
+//! Checks that the patient, device and facility crates have the same file layout, so that they can
+//! be navigated in the same way. The content of the files is left to code review.
 
 use super::Finding;
 use crate::repository::Repository;

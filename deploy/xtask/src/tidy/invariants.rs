@@ -1,6 +1,7 @@
 //! Checks invariant ids. Each id is defined once, in `deploy/docs/reference/invariants.md` or in
-//! the README of its entity. A cited id must exist. An enforced invariant must be cited both in the
-//! code that enforces it and in a test. The accuracy of a citation is left to code review.
+//! the README of the patient, device or facility crate. A cited id must exist. An enforced
+//! invariant must be cited both in the code that enforces it and in a test. The accuracy of a
+//! citation is left to code review.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! Checks the planted bugs used for mutation testing. Every patch must apply to the source, and the
 //! source itself must contain no planted bug. The catalogue and the patches must list the same
-//! bugs, each once and in the file that the catalogue specifies. Held-out bugs have separate
-//! catalogue files. The usefulness of a bug is left to code review.
+//! bugs, each once and in the file that the catalogue specifies. Held-out bugs (see `HELD_OUT`)
+//! have separate catalogue files. The usefulness of a bug is left to code review.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use crate::repository::{Line, Repository};
 
 const CATALOGUE: &str = "sim/runner/mutations/";
 const MACRO: &str = "planted!(\"";
-/// Areas whose bugs were held out: the simulator's developers did not read them before the
-/// detection rate was measured.
+/// The catalogue's `area` values for held-out bugs: the simulator's developers did not read them
+/// before the detection rate was measured.
 const HELD_OUT: [&str; 7] = ["unseen", "third", "fourth", "fifth", "sixth", "seventh", "eighth"];
 const REQUIRED_KEYS: [&str; 7] = ["id", "area", "invariant", "file", "bug", "reveals", "source"];
 

@@ -1,4 +1,4 @@
-//! The planned changes to one record, and the command that makes them.
+//! The planned changes to one patient record, and the command that makes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ use super::{Request, check_size, correction_error, reference};
 /// The changes to one record.
 #[derive(Default)]
 pub(super) struct Changes {
-    /// The current versions of the items that leave the record.
+    /// The current versions of the items (FHIR resources and observations) that leave the record.
     pub(super) removed: Vec<(Item, ItemChange)>,
     /// The items to add or replace, with their security labels.
     pub(super) written: Vec<(Item, Vec<String>)>,
@@ -45,7 +45,7 @@ pub(super) struct Plan {
     pub(super) messages: BTreeSet<MessageDigest>,
 }
 
-/// One record's command with the index rows of its commit.
+/// The command for one patient record, with the index rows to write in the same commit.
 pub(super) struct Prepared {
     pub(super) record: Record,
     pub(super) command: CorrectionCommand,
@@ -138,7 +138,8 @@ impl Builder<'_> {
                 let exchange = self.exchange(source, message);
                 part.attachments.rows.extend(refile::cleared_rows(&part.record.entity, &body));
                 let stored = refile::write(&exchange, &part.record.entity, body, digest)?;
-                // A split does not use the identity fingerprint, because the two people may have
+                // The fingerprint lets the record recognise a removed item if it is resent. A split
+                // does not base it on the business identifier, because the two people may have
                 // items with the same identifier.
                 if part.command.correction.kind != CorrectionKind::Split {
                     fingerprint = identity_fingerprint(&stored).unwrap_or(fingerprint);
@@ -193,8 +194,9 @@ impl Builder<'_> {
                 if let Some(&version) = self.last_versions.get(&key) {
                     write.mode = WriteMode::Transfer { version, is_deleted: false };
                 }
-                // Clients may have seen the journal sequence number as the version of a Patient, so
-                // the new version must follow that number.
+                // A Patient resource derived from the record's state has the journal sequence
+                // number as its version. Clients may have seen that number, so the new version must
+                // be higher.
                 let sequence = record.sequence;
                 let derived_version = DerivedVersion { version: sequence, sequence };
                 write.follows = (key.resource_type == "Patient").then_some(derived_version);

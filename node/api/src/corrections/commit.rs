@@ -161,7 +161,8 @@ impl Corrector<'_> {
         Ok(())
     }
 
-    /// Evaluates a command without committing it, and rejects items that the caller may not see.
+    /// Evaluates a command without committing it, and rejects it if it affects resources that the
+    /// caller may not see.
     fn validate(&self, part: &Prepared) -> Result<Applied, ApiError> {
         let Prepared { record, command, .. } = part;
         let labels = self.gateway.runtime.withheld_labels::<Patient>(

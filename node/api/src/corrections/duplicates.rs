@@ -1,5 +1,6 @@
-//! Rejects the move of an item that its sender has already sent for the target patient. The two
-//! copies have different IDs, because IDs are derived from the patient.
+//! Rejects the move of an item (a FHIR resource or observation) that its sender has already sent
+//! for the target patient. The two copies have different IDs, because IDs are derived from the
+//! patient.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +28,7 @@ const IDENTITY: [&str; 9] = [
     "occurrenceDateTime",
     "performedDateTime",
 ];
-/// The elements that differ between two copies of an item.
+/// The elements that depend on the record in which an item is filed. Comparisons ignore them.
 const FILING: [&str; 5] = ["id", "meta", "encounter", "subject", "patient"];
 
 /// Returns the error for an item of which the target record already has its own copy, `own`.

@@ -1,6 +1,7 @@
-//! Index rows for finding the source record of a correction, by ID and by time. Each row key ends
-//! with that record's ID, so the rows are encrypted with the record's encryption key and become
-//! unreadable when the record is erased (KEY-1).
+//! Index rows for finding the source record of a correction (the patient record in which the data
+//! was misfiled), by correction ID and by time. Each row key ends with that record's ID, so the
+//! rows are encrypted with the record's encryption key and become unreadable when the record is
+//! erased (KEY-1).
 
 use actors_runtime::{Precondition, SubmitError};
 use actors_store::tuple::{TupleReader, TupleWriter};

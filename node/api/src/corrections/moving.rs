@@ -1,4 +1,5 @@
-//! Plans a move or a retraction of items.
+//! Plans a move of misfiled items (FHIR resources and observations) to another patient record, or
+//! their retraction.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,6 @@
 //! Finds overlays: records whose source messages describe more than one person. Earlier releases
-//! linked such messages by a shared secondary identifier, a reused number or a reused placeholder.
+//! linked such messages by a shared secondary identifier, a reused medical record number or a
+//! reused placeholder identifier.
 
 use std::collections::BTreeSet;
 
@@ -33,7 +34,8 @@ pub(crate) struct Message {
     pub digest: MessageDigest,
     pub(crate) source: SourceId,
     pub(crate) received_at: Timestamp,
-    /// Whether the message is attributed by its position in the journal rather than by its content.
+    /// Whether the message has no demographics, and was therefore attributed to the person whose
+    /// name the record showed when it arrived.
     pub(crate) is_inferred: bool,
 }
 
@@ -63,8 +65,8 @@ struct Statement {
     is_applied: bool,
     /// Whether the sender declared that the identifiers belong to one person.
     is_merge: bool,
-    /// The intent of the message. Unlike a registration, a table row cannot correct a name or a
-    /// birth date.
+    /// The changes that the message may make to demographics. Unlike a registration, a row of an
+    /// imported table cannot correct a name or a birth date.
     intent: Intent,
 }
 
@@ -113,7 +115,8 @@ pub(crate) async fn people(gateway: &Gateway, patient: &EntityId) -> Result<Vec<
     Ok(people)
 }
 
-/// Replaces the statement of an imported table with one statement for each person in its rows.
+/// Replaces the single `Statement` of an imported tabular file with one for each person in its
+/// rows.
 async fn with_table_rows(
     gateway: &Gateway,
     statements: Vec<Statement>,

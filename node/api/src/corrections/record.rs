@@ -1,5 +1,5 @@
-//! A patient record as loaded for a correction: the state, the items, and the source message of
-//! each resource version.
+//! A patient record as loaded for a correction: the state, the items (FHIR resources and
+//! observations), and the source message of each resource version.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +107,7 @@ pub(super) async fn scan(
 }
 
 impl Record {
-    /// Reads a record without the origins of its versions.
+    /// Reads a record's state only, leaving `versions` empty.
     pub(super) async fn load(gateway: &Gateway, entity: &EntityId) -> Result<Self, SubmitError> {
         let snapshot = gateway.runtime.snapshot().await?;
         let Loaded { state, sequence, .. } = load::load::<Patient>(&*snapshot, entity).await?;

@@ -19,10 +19,10 @@ use super::{correction_error, reference};
 /// The parts of a record's journal that matter for undoing one correction.
 #[derive(Default)]
 struct Past {
-    /// The identity and the encounters just before the correction.
+    /// The demographics and the encounters just before the correction.
     before: PatientState,
     correction: Option<Correction>,
-    /// The identity that the correction set.
+    /// The demographics and registration status that the correction set.
     identity: Option<RecordIdentity>,
     /// The encounters that gained ADT events through the correction.
     gained: BTreeSet<EncounterId>,
@@ -136,8 +136,9 @@ async fn restore_items(
             None => changes.removed.extend(current.map(|item| (item, ItemChange::Released))),
         }
     }
-    // Sending a result again creates no new version of the result, but does create one of its
-    // report. So check the reports to detect this case.
+    // Reject the revert if a moved result has since been resent for this record. Resending creates
+    // a new version only of the DiagnosticReport, not of the result, so look for a remaining report
+    // that lists a result which the revert would remove.
     let removed = changes.removed.iter().map(|(item, _)| (item.key.clone(), item.clone()));
     if let Some(report) = shortened_reports(gateway, record, &removed.collect()).await?.first() {
         let name = reference(&report.key);

@@ -1,5 +1,6 @@
-//! Completes a selection with the items that belong to it: a report's results, a document's content
-//! and entries, and the `Provenance` resources of the items that leave the record.
+//! Extends the items (FHIR resources and observations) selected for a correction with the items
+//! that belong to them: a report's results, a document's content and entries, and the `Provenance`
+//! resources of the items that leave the record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use super::{Selection, check_size, correction_error, parse_reference, reference}
 /// Items by key.
 pub(super) type Items = BTreeMap<ResourceKey, Item>;
 
-/// The elements through which a resource refers to its own parts.
+/// For each resource type, the elements that refer to child resources, which move with it.
 const PARTS: [(&str, &[&str]); 5] = [
     ("Composition", &["section"]),
     ("DiagnosticReport", &["result", "media", "presentedForm"]),
@@ -47,7 +48,8 @@ fn referenced_in(item: &Item, elements: &[&str]) -> BTreeSet<ResourceKey> {
 }
 
 /// Returns the selected items of a record, with everything that belongs to them. Also returns the
-/// earlier versions of entries that remain in the record because another file contains them too.
+/// earlier versions of document entries that remain in the record because another imported file
+/// contains them too.
 pub(super) async fn select(
     gateway: &Gateway,
     record: &Record,
@@ -110,9 +112,11 @@ fn targets(provenance: &Item) -> BTreeSet<ResourceKey> {
     referenced_in(provenance, &["target"])
 }
 
-/// Returns the version to restore for an entry that several imported files contain: the latest
-/// version that one of the `others` files wrote. This applies only if one of the `own` files
-/// changed the entry and no later file contains it. Files are identified by their `Provenance`.
+/// Returns the version to restore for a resource that several imported files contain. `own` has the
+/// `Provenance` of each file that leaves the record, and `others` that of each remaining file. The
+/// result is the last version that a remaining file wrote before a leaving file changed the
+/// resource. Returns `None` if there is no such version, or if the resource has since been updated
+/// or sent again in a remaining file.
 fn earlier_version(
     record: &Record,
     key: &ResourceKey,
@@ -163,8 +167,8 @@ pub(super) fn not_in_record(record: &Record, key: &ResourceKey) -> ApiError {
     }
 }
 
-/// Adds the items in `pending` that exist in the record and, recursively, their parts. Items in
-/// `shared` are skipped.
+/// Adds the items in `pending` that exist in the record and, recursively, their child resources
+/// (see `PARTS`). Items in `shared` are skipped.
 async fn add_with_parts(
     gateway: &Gateway,
     record: &Record,

@@ -23,7 +23,7 @@ use super::split_person::{self, Statement};
 use super::transfer::Transfer;
 use super::{check_size, correction_error, repeats};
 
-/// The journal, divided by source message.
+/// A record's journal, partitioned into the messages selected for the split and the remaining ones.
 struct Division<'a> {
     selected: &'a BTreeSet<MessageDigest>,
     /// The corrections that the record already has.
@@ -67,7 +67,7 @@ impl Division<'_> {
         }
     }
 
-    /// Adds the selected messages that were accepted without an event.
+    /// Adds the selected messages that only repeated existing data and so have no journal event.
     fn add_repeats(&mut self, accepted: impl Iterator<Item = MessageDigest>) {
         let found: BTreeSet<_> = self.statements.iter().map(|one| one.message).collect();
         for message in accepted.filter(|one| self.selected.contains(one) && !found.contains(one)) {

@@ -1,4 +1,4 @@
-//! The identities of the two records after a split.
+//! The demographics and identifiers of the two patient records after a split.
 
 use std::collections::BTreeSet;
 
@@ -136,7 +136,8 @@ impl Person {
         Ok(())
     }
 
-    /// Returns the identity of the target record after it has received the messages.
+    /// Returns the demographics and registration status of the target record after it has received
+    /// the messages.
     pub(super) fn identity_in(&self, target: &Record) -> RecordIdentity {
         let mut state = PatientState {
             registration: target.state.registration.max(Registration::Provisional),

@@ -1,4 +1,5 @@
-//! Rewrites items and encounters for the record that receives them.
+//! Rewrites the IDs and references of resources and encounters that a correction moves to another
+//! patient record.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +54,8 @@ impl<'a> Transfer<'a> {
     ) {
         let (from, to) = (self.source.entity.key(), self.target.entity.key());
         let old = encounter_id(from, id.as_str());
-        // An encounter without a visit number has a different resource ID in each record.
+        // If both records retain the encounter, its FHIR ID collides unless the ID includes the
+        // record key, as it does for an encounter without a visit number.
         let is_taken = is_shared && old == encounter_id(to, id.as_str());
         let name = match is_taken || self.target.state.encounters.contains_key(id) {
             true => EncounterId::new(format!("{to}.{id}")),

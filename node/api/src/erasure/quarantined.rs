@@ -27,8 +27,8 @@ const DISTINCT_BYTES_MIN: usize = 4;
 #[derive(Serialize, Deserialize)]
 pub(super) struct Item {
     pub(super) id: u64,
-    /// Whether the content must be retained, because an item that does not belong to the patient
-    /// has the same content.
+    /// Whether the stored message bytes must be retained, because they are shared with a
+    /// quarantined item that does not belong to the patient.
     pub(super) keeps_bytes: bool,
 }
 
@@ -134,7 +134,7 @@ impl<'a> Person<'a> {
             false => None,
         };
         let body = parsed.unwrap_or_else(|| String::from_utf8_lossy(&raw).into_owned());
-        // The content type field also contains the request path.
+        // Search `content_type` too: it includes the request path, which may name the patient.
         let text = format!("{body}\n{}", record.content_type);
         let numbers = self.identifiers.iter().map(|one| one.value.expose());
         let longest = numbers.filter(|value| has_word(&text, value)).map(String::len).max();

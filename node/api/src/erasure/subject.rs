@@ -53,7 +53,7 @@ pub(super) async fn is_only_about(
         } else {
             in_references(gateway, snapshot, text).await?
         };
-    // The content type field also contains the request path.
+    // Search `content_type` too: it includes the request path, which may name a patient.
     mentions.extend(in_references(gateway, snapshot, &record.content_type).await?);
     Ok(!mentions.is_empty() && mentions.iter().all(|one| one.as_ref() == Some(patient)))
 }

@@ -1,6 +1,6 @@
 //! Account management for users and systems. Accounts are stored for all nodes, in addition to
-//! those in the directory file. Each change is audited before it is made. A secret is shown only
-//! once, to the caller who created it.
+//! those in the identity directory file. Each change is audited before it is made. A secret is
+//! shown only once, to the caller who created it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -46,7 +46,7 @@ async fn list(app: &App, head: &RequestHead) -> ApiResult<AlertList> {
     drop(snapshot);
     let mut alerts = Vec::new();
     for patient in &page.entities {
-        // Each patient entity audits the read of its alerts.
+        // Each patient's actor audits the read of its alerts.
         let open = open_alerts(gateway, &head.caller, patient).await?;
         alerts.extend(open.iter().map(|one| shown_alert(patient, one)));
     }

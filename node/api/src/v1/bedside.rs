@@ -1,5 +1,5 @@
-//! `GET /api/v1/patients/{id}/scores`: bedside scores, calculated on request from the patient
-//! record.
+//! `GET /api/v1/patients/{id}/scores`: clinical scores such as SOFA and CURB-65, calculated on
+//! request from the patient record.
 
 use std::sync::Arc;
 

@@ -24,21 +24,22 @@ use schema_types::time::Timestamp;
 /// Operations for which earlier releases wrote one index row per patient, but stored no set of
 /// patients in the audit record.
 const INDEXED: [&str; 4] = ["query ", "fhir-export [", "dicom-find", "dicom-retrieve"];
-/// Operations whose patients are unknown unless the audit record contains a set of patients. These
-/// are lists served by earlier releases, and reads of quarantined messages, which are not filed
-/// under any patient.
+/// Operations that make the breach list incomplete if their audit record does not list the
+/// patients. This applies to lists served by earlier releases, and reads of quarantined messages,
+/// which are not filed under any patient.
 const UNATTRIBUTED: [&str; 5] =
     ["list-patients", "facility-bed-board", "sql ", "show-quarantine", "try-quarantine"];
 
 /// One page of the list, accumulated while the log is read.
 struct BreachList {
-    /// The last key of the previous page.
+    /// The record key of the last patient on the previous page.
     after: Vec<u8>,
     limit: usize,
     /// The number of accesses and the times of the first and last, by patient. Contains one patient
     /// more than fits on the page.
     patients: BTreeMap<String, (u64, Timestamp, Timestamp)>,
-    /// The times of the records whose patients must be looked up in the index.
+    /// The audit records of `INDEXED` operations whose patients must be looked up in the index
+    /// rows. Maps (shard, log index) to the time of the access.
     indexed: BTreeMap<(u16, u64), Timestamp>,
     is_complete: bool,
 }

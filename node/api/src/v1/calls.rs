@@ -1,4 +1,5 @@
-//! Alert call lists of wards, and the alert load of each ward.
+//! The wards' call lists (whom to notify about an unacknowledged alert, and when) and alert load
+//! (how many alerts each ward receives).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -64,7 +64,7 @@ async fn list(app: &Arc<App>, head: &RequestHead) -> ApiResult<UnpaidList> {
         paged.pairs.push(("limit".to_owned(), PAGE_AMOUNTS.to_owned()));
     }
     let (page, next) = page_of(app, &paged, amounts, OpenAmount::name).await?;
-    // The entity that owns a claim audits the read.
+    // Authorise and audit the read of each claim on this page, and omit those that are denied.
     let theirs = page.iter().map(|one| Arc::clone(one.claim)).collect();
     let seen: Vec<String> =
         authorise_matches(&searcher, theirs).await?.iter().map(|one| one.key().id).collect();

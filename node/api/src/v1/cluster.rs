@@ -26,8 +26,8 @@ use super::{load, step_requests};
 /// Maximum time to wait for the audit record of an operation.
 const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// `GET /api/v1/shards`: returns the planned placement, if there is one, together with the stored
-/// state.
+/// `GET /api/v1/shards`: returns each shard's state in the store and, in a cluster, its assignment
+/// in the control plane.
 pub(crate) async fn get_shards(State(app): AppState, head: RequestHead) -> Response {
     finish(list_shards(&app, &head).await)
 }

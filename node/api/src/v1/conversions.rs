@@ -98,7 +98,7 @@ pub(crate) fn location(location: &clinical::Location) -> Location {
     Location { facility, ward, room, bed }
 }
 
-/// Returns the subject of an alert.
+/// Returns what an alert is about, such as a score model, a measure or a device.
 fn subject(condition: &AlertCondition) -> Subject {
     let none = |kind: &str| Subject {
         kind: kind.to_owned(),
@@ -219,8 +219,8 @@ pub(crate) fn score(score: &score::Score) -> Score {
     score_of(score, score.is_complete())
 }
 
-/// Like [`score`], but takes `complete` as an argument, because the individual parts of the score
-/// may be unavailable.
+/// Like [`score`], but takes `complete` as an argument, because the per-parameter points of the
+/// score may be unavailable.
 pub(crate) fn score_of(score: &score::Score, complete: bool) -> Score {
     let without_points = score.parts.iter().filter_map(|part| {
         let missing = missing(part.points.err()?).to_owned();

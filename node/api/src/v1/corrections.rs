@@ -1,4 +1,5 @@
-//! `/api/v1/corrections`: move, retract, split and revert, and the list of corrections.
+//! `/api/v1/corrections`: moves or retracts misfiled data, splits patient records, and reverts and
+//! lists these corrections.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -219,7 +220,8 @@ pub(super) fn person_summary(person: &Demographics) -> PersonSummary {
     }
 }
 
-/// Loads a patient record with its access permit. Returns `None` if the caller may not read it.
+/// Loads a patient record with a `Permit` that specifies which data is withheld from the caller.
+/// Returns `None` if the caller may not read it.
 pub(super) async fn load_if_readable(
     app: &App,
     disclosure: &Disclosure,

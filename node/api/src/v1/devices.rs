@@ -198,7 +198,7 @@ async fn associate(
     let posted = read_write_body(app, head, body).await?;
     let at = match optional_field(&posted, "at") {
         None => app.gateway.runtime.now(),
-        // A number is rejected, because its unit would be unknown.
+        // Accept only a string. A numeric timestamp is rejected, because its unit would be unknown.
         Some(at) => parse_time("at", at.as_str().unwrap_or_default())?,
     };
     let device = app.gateway.device(id);

@@ -51,7 +51,8 @@ async fn list(app: &App, head: &RequestHead) -> ApiResult<FacilityList> {
     Ok(FacilityList { facilities, next })
 }
 
-/// Sends a read to a facility, and completes the reply from its journal where necessary.
+/// Sends a read command to a facility. A census that is too old for the facility's live state is
+/// computed from its journal.
 pub(super) async fn ask(
     app: &App,
     head: &RequestHead,

@@ -1,4 +1,5 @@
-//! `POST /api/v1/feeds`: receives health reports for feeds that run in other processes.
+//! `POST /api/v1/feeds`: receives health reports for inbound feeds that run in other processes,
+//! such as `medulla ingest --watch`.
 
 use std::sync::Arc;
 

@@ -82,7 +82,7 @@ async fn replay(
     Ok(state)
 }
 
-/// Evaluates a read against a state, with the same logic as the entity.
+/// Evaluates a read command against the given patient state, with the patient actor's own logic.
 pub(crate) fn ask(
     app: &App,
     head: &RequestHead,

@@ -1,6 +1,6 @@
-//! `POST /api/v1/query` and `GET /api/v1/query?q=`: live queries over all entities. The engine
-//! checks the purpose of use and writes the audit record. This module only parses the request and
-//! formats the result.
+//! `POST /api/v1/query` and `GET /api/v1/query?q=`: queries over the current state of all patients,
+//! devices or facilities. The engine checks the purpose of use and writes the audit record. This
+//! module only parses the request and formats the result.
 
 use std::sync::Arc;
 

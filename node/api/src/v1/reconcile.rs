@@ -1,5 +1,6 @@
-//! `/api/v1/reconcile`: starts a reconciliation and reports on it. Access is checked as for all
-//! cluster operations, before the request is routed.
+//! `/api/v1/reconcile`: starts and reports on a reconciliation, which compares the search index,
+//! lake and image archive with the journal. Access is checked as for all cluster operations, before
+//! the request is routed.
 
 use std::sync::Arc;
 

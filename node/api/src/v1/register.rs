@@ -46,7 +46,8 @@ impl<'a> DataUse<'a> {
         self.records += 1;
         self.entities.insert(&record.entity);
         self.others.insert(other);
-        // Use only the first word. The rest is specific to one access, such as a name or a number.
+        // Use only the first word of the operation. The rest is specific to one access, such as a
+        // name or a number.
         self.operations.extend(record.operation.split([' ', ':']).next());
         let (first, last) = self.times.unwrap_or((record.at, record.at));
         self.times = Some((first.min(record.at), last.max(record.at)));

@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 16;
 const MOVING_MAX: usize = 16;
 /// Maximum length of a stored reason, in characters.
 const REASON_CHARACTERS_MAX: usize = 400;
-/// Maximum time between an operation and its audit record.
+/// Maximum time between a control plane event and an audit record for the two to be matched.
 const NEAR_MICROS: i64 = 10 * MICROS_PER_SECOND;
 
 /// A shard operation that an operator requested.
@@ -47,7 +47,7 @@ fn read(text: &str) -> Option<(u16, String, String)> {
     Some((shard.parse().ok()?, verb.to_owned(), reason.to_owned()))
 }
 
-/// Returns the per-shard entity under which the audit records of a shard's operations are
+/// Returns the synthetic entity ID under which the audit records of a shard's operations are
 /// additionally indexed, so that they can be looked up by shard.
 fn shard_audit_entity(app: &App, shard: u16) -> EntityId {
     app.gateway.facility(&format!("cluster.shard-{shard}"))

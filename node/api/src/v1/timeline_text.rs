@@ -48,8 +48,8 @@ struct ItemContext<'a> {
 }
 
 impl ItemContext<'_> {
-    /// Builds an item without kind-specific fields. Its origin is the journal record rather than a
-    /// position in a message.
+    /// Builds an item without kind-specific fields. Its provenance comes from the journal row, so
+    /// it does not point to a position within the source message.
     fn item(&self, kind: &str, text: impl Into<String>) -> TimelineItem {
         TimelineItem {
             at: instant(self.at),

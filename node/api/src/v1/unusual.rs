@@ -166,7 +166,8 @@ pub(super) fn encode_query_value(text: &str) -> String {
 /// The filter for the audit report that a finding links to.
 pub(super) struct RecordFilter {
     counted: Option<AccessCategory>,
-    /// The requested user's activity on that day, and the user's usual ward.
+    /// The user's activity on that day and usual ward. If set, only accesses to the charts of
+    /// patients outside that ward match.
     outside: Option<(Day, String)>,
 }
 

@@ -1,6 +1,6 @@
 //! `GET /api/v1/facilities/{id}/wards/{ward}`: the patients of a ward, ordered by urgency, with
-//! their NEWS2 over the last day. The data comes from one live query at a single version, which
-//! writes one audit record and loads no entity or journal.
+//! their NEWS2 over the last day. The data comes from one query over a consistent snapshot of the
+//! current patient states, which writes one audit record and loads no patient actor or journal.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -304,8 +304,8 @@ fn parts(row: ResultRow<'_>, minimum: Decimal, as_of: Timestamp) -> (Vec<Scoring
             values.insert(*measure, [measured(value, effective_at)].into());
         }
     }
-    // NEWS2 is calculated only for adults, and this patient has a result, so the default `Person`
-    // suffices.
+    // The default `Person` suffices: age only decides whether NEWS2 applies (adults only), and this
+    // patient already has a score.
     let found = evaluate(ScoreModel::News2, &values, as_of, &Person::default());
     let Some(score) = found.map(|found| found.to_score()).filter(|one| one.minimum == minimum)
     else {

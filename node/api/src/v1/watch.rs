@@ -40,14 +40,16 @@ async fn watch(app: &Arc<App>, head: &RequestHead) -> Result<Response, ApiError>
     };
     let place = Arc::clone(&app.watchers).try_acquire_owned();
     let place = place.map_err(|_| ApiError::overloaded("watchers", RETRY_AFTER_MS))?;
-    // The stream starts empty. Each patient entity authorises and audits its own events.
+    // Opening the stream discloses no patient, so this audit record lists none. Each patient's
+    // actor authorises and audits the events that are streamed later.
     let disclosure = begin_list(app, head, app.gateway.facility("alerts"), "watch-alerts").await?;
     disclosure.release(()).await?.into_inner();
     let living = head.identity.clone().zip(app.gateway.security.clone());
     let after = resume_position(app, head).await?;
     let wanted = Watch { caller: head.caller.clone(), scores, after };
     let changes = alert_feed::watch(app.gateway.clone(), wanted);
-    // The permit is released when the client disconnects and the stream is dropped.
+    // The stream owns `place`, the semaphore permit that limits concurrent watchers, so the permit
+    // is released when the client disconnects.
     let state = (changes, place, living, EventIds::new(app, head));
     let events = futures::stream::unfold(state, |(mut changes, place, living, mut marks)| {
         Box::pin(async move {

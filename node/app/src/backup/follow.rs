@@ -1,5 +1,5 @@
-//! Continuous backup. Follows the store's log and also the keys, so that an erasure reaches the
-//! backup within seconds (KEY-1).
+//! Continuous backup. Keeps copying the store's write-ahead log, and also its keyring, so that an
+//! erasure reaches the backup within seconds (KEY-1).
 
 use std::path::Path;
 use std::sync::Arc;

@@ -116,8 +116,8 @@ impl FollowedImages {
     }
 
     /// Copies the files that the backup lacks. An image file is written before its index row. So
-    /// after this call, the backup has every image referenced by the part of the log that was
-    /// copied before the call.
+    /// after this call, the backup has every image referenced by the write-ahead log entries that
+    /// were copied before the call.
     ///
     /// # Errors
     /// Returns [`NodeError::Images`] if copying fails. The next call resumes the copy.

@@ -56,8 +56,8 @@ pub(crate) struct Agent {
     work: Mutex<ShardWork>,
     /// Notified when a step ends.
     ended: Notify,
-    /// The incarnation of this process. It is 0 until the node has acquired its lease and the
-    /// cluster has recorded its start.
+    /// The incarnation (start number) of this process. It is 0 until the node has acquired its
+    /// lease and the cluster has recorded its start.
     pub(crate) incarnation: AtomicU64,
     pub(crate) counters: AgentCounters,
 }

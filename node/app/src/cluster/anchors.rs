@@ -1,5 +1,6 @@
-//! Anchors audit heads in the Raft state (AUD-2). A majority of nodes stores the length and root
-//! hash of each log, so that a truncated or replaced log is detected.
+//! Records (anchors) the signed tree heads of the audit logs in the Raft state (AUD-2). A majority
+//! of nodes stores the length and root hash of each log, so that a truncated or replaced log is
+//! detected.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -38,7 +38,7 @@ pub(super) struct ClusterView<'a> {
 
 impl ClusterView<'_> {
     /// Returns the time since a node last renewed its lease. If the node was lost before this node
-    /// started observing it, the time is derived from the plan.
+    /// started observing it, the time is derived from the control plane state.
     fn lease_ms_ago(&self, state: &ControlState, id: NodeId, node: &Node) -> Option<u64> {
         let (monotonic_ms, wall_ms) = self.now_ms;
         let seen = self.observer.renewed_ms_ago(id, monotonic_ms);

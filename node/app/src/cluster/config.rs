@@ -84,7 +84,7 @@ pub struct ClusterConfig {
     pub membership: Membership,
     /// The node's failure domain, such as a rack, a room or a site. Default `default`.
     pub zone: String,
-    /// The address for entity calls from other nodes.
+    /// The address on which other nodes forward calls to this node's actors.
     pub peer: SocketAddr,
     /// The address for Raft traffic from other nodes.
     pub raft: SocketAddr,

@@ -143,8 +143,8 @@ impl Leader {
             turns.features_ms = now_ms;
             self.activate_features().await;
         }
-        // Check in every iteration: with too few voters, the loss of one node may stop all
-        // planning.
+        // Check the Raft membership in every iteration: with too few voters, the loss of one node
+        // may cost the quorum.
         let has_paused = |failed_ms| now_ms.saturating_sub(failed_ms) >= MEMBERS_PAUSE_MS;
         if turns.members_failed_ms.is_none_or(has_paused) {
             turns.members_failed_ms = (!self.reconcile_members(status).await).then_some(now_ms);
@@ -226,8 +226,8 @@ impl Leader {
             };
             upgrade::waiting(state).into_iter().filter(has).collect::<Vec<_>>()
         });
-        // If the upgrade hold cannot be read from the store, assume that it is set and activate
-        // nothing.
+        // If the upgrade hold (an operator's block on activating features) cannot be read from the
+        // store, assume that it is set and activate nothing.
         if missing.is_empty() || upgrade::is_held(&*self.parts.store).await != Ok(false) {
             return;
         }

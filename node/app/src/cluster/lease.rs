@@ -26,7 +26,7 @@ pub(crate) struct LeaseRow {
 /// The error of a failed lease renewal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RenewError {
-    /// A later incarnation of this node holds the lease, so this process must exit.
+    /// A later incarnation (process start) of this node holds the lease, so this process must exit.
     Overtaken,
     /// The store did not accept the update this time.
     Store(String),

@@ -190,7 +190,7 @@ impl Member {
         governance::source(self.shared.control.clone())
     }
 
-    /// Returns a handle for anchoring audit heads in the cluster (AUD-2).
+    /// Returns a handle for recording the audit logs' signed tree heads in the Raft state (AUD-2).
     pub(crate) fn anchoring(&self) -> Anchoring {
         Anchoring(Arc::clone(&self.shared))
     }
@@ -462,8 +462,8 @@ async fn renew(shared: &MemberShared, incarnation: u64) {
 }
 
 impl MemberShared {
-    /// Records the nodes' audit keys in the shared store, so that checks of the store can verify
-    /// its signatures.
+    /// Records the nodes' public audit keys in the shared store, so that offline checks can verify
+    /// the signatures of the audit logs.
     async fn note_audit_keys(&self) {
         let of_nodes = |state: &consensus_control::ControlState| {
             state.nodes().values().map(|node| node.spec.audit_key.0).collect::<Vec<_>>()

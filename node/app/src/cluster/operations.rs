@@ -29,7 +29,7 @@ use super::lease::LeaseObserver;
 use super::peer_status::{PeerReports, SelfReport};
 use super::{anchors, upgrade};
 
-/// The timeout for reading the upgrade hold from the store.
+/// The timeout for reading from the store whether an operator has put the upgrade on hold.
 const HOLD_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The API names of the organisation statuses.

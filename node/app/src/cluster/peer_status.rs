@@ -20,8 +20,8 @@ use super::control::Control;
 use super::leader::Leader;
 use super::router::{EntityCalls, Router};
 
-/// The request for a node's status report. No entity call starts with these bytes, and a node that
-/// does not recognise the request rejects it.
+/// The request for a node's status report. No forwarded actor call starts with these bytes, and a
+/// node that does not recognise the request rejects it.
 const STATUS_REQUEST: &[u8] = b"?node";
 /// The time for which reports are cached, in milliseconds.
 const AGE_MS_MAX: u64 = 1_000;

@@ -153,8 +153,8 @@ fn forward_outcome(answer: &Result<Vec<u8>, ForwardError>) -> Outcome {
     }
 }
 
-/// Serves entity calls from other nodes, which are authenticated cluster members. A call that is
-/// part of the sender's trace is traced here as well.
+/// Serves calls to patient, device and facility actors from other nodes, which are authenticated
+/// cluster members. A call that is part of the sender's trace is traced here as well.
 pub(crate) struct EntityCalls(pub(crate) Runtime);
 
 impl PeerHandler for EntityCalls {

@@ -130,7 +130,7 @@ fn founding_node_restarts_without_its_commit_index() {
     cluster.operate(0, ClusterOperation::Split { shard, at: None }).unwrap();
     cluster.settle();
     (0..3).for_each(|at| cluster.kill(at));
-    // Delete the Raft progress note. It is written without a sync, so a power failure may lose it.
+    // Delete the Raft progress file. It is written without a sync, so a power failure may lose it.
     std::fs::remove_file(cluster.settings[0].data.join("raft/note")).unwrap();
     (0..3).for_each(|at| cluster.run(at).unwrap());
     cluster.settle();

@@ -44,7 +44,7 @@ impl Drill for HoldAt {
 const OBSERVER: usize = 0;
 const SIDES: [usize; 2] = [1, 2];
 
-/// A client of the observer.
+/// A client that sends its messages to the `OBSERVER` node.
 #[derive(Default)]
 struct Client {
     accepted: AtomicU64,

@@ -74,7 +74,8 @@ pub(crate) async fn observations(node: &Node) -> Option<u64> {
     }
 }
 
-/// Writes data about the canary patient, and enough other data for the store to create run files.
+/// Writes a patient whose data contains `SECRETS`, and enough other data for the store to flush
+/// sorted runs to disk.
 pub(crate) async fn fill(node: &Node) {
     assert_eq!(take(node, &admission()).await, Disposition::Accepted);
     assert_eq!(take(node, &report("MSGCANARY2")).await, Disposition::Accepted);

@@ -1,10 +1,11 @@
 //! Applies SMART scopes to access decisions.
 //!
-//! When an entity authorises an access, it knows the operation but not the content of the resource.
-//! By default a scope therefore applies only if it can be checked without the content: it must have
-//! no filter, and a `patient/` scope must refer to the record being accessed. The FHIR interface
-//! checks the scopes against each resource itself, and sets `Grant::fhir_records` to show that it
-//! does. For its requests, this module is a second, coarser check.
+//! When a patient, device or facility actor authorises an access, it knows the operation but not
+//! the content of the resource. By default a scope therefore applies only if it can be checked
+//! without the content: it must have no filter, and a `patient/` scope must refer to the record
+//! being accessed. The FHIR interface checks the scopes against each resource itself, and sets
+//! `Grant::fhir_records` to show that it does. For its requests, this module is a second, coarser
+//! check.
 
 use actors_core::access::AuthorizationRequest;
 use actors_core::entity::resource_type;
@@ -15,7 +16,8 @@ use super::{Context, Scope};
 
 /// Administrative resources without health data, which no scope covers.
 const ADMINISTRATION: [&str; 5] = ["accounts", "cluster", "policies", "sessions", "tenants"];
-/// The operation that checks whether a security label is withheld. It discloses nothing by itself.
+/// The operation that checks whether the caller may see data with a security label. It discloses
+/// nothing by itself.
 const LABELLED: &str = "labelled";
 const WRITES: &str = "cud";
 
@@ -90,7 +92,8 @@ fn through_fhir(ask: &AuthorizationRequest<'_>, records: &[String]) -> bool {
         "fhir-post" | "fhir-put" | "fhir-create" | "fhir-update" | "fhir-patch" | "fhir-delete"
         | "fhir-batch" | "fhir-transaction" | "fhir-record" => has(is_patients, named, WRITES),
         "fhir-import" => has(false, None, WRITES),
-        // A device write derived from a stored resource: an association or device values.
+        // Storing a FHIR Device or Observation can also write a patient association or measured
+        // values to the device actor, so a write scope for either type suffices.
         _ if is_device_write => {
             ["Device", "Observation"].into_iter().any(|name| has(false, Some(name), WRITES))
         }

@@ -1,5 +1,5 @@
-//! Merges the directory file with the stored entries, and supports users' changes to their own
-//! accounts. Does not authorise requests.
+//! Merges the identity directory file with the accounts and locks that administrators store at run
+//! time, and supports users' changes to their own accounts. Does not authorise requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLockReadGuard};

@@ -80,14 +80,15 @@ pub async fn run(world: &World, plan: &Plan, what: Steady) -> Result<Report, Ben
     if let Some(own) = &own {
         prepare::patients(own.gateway(), plan.patients).await?;
     }
-    // Start the second node only with an embedded store, because on a shared store it would take
-    // over the first node's shards.
+    // Start the baseline node without group commit only with an embedded store, because on a shared
+    // store it would take over the first node's shards.
     let is_alone = plan.in_process && matches!(plan.store, StoreConfig::Embedded);
     let slow = match plan.compare && is_alone && what == Steady::Observe {
         true => Some(slow_node(world, plan).await?),
         false => None,
     };
-    // Run no other references while FoundationDB may still be writing the node's data.
+    // Run no other reference implementations while FoundationDB may still be writing the node's
+    // data.
     let in_turns = plan.compare && foundationdb.is_none();
     let outside = if in_turns { Some(References::start(plan).await?) } else { None };
     let report = {

@@ -1,5 +1,5 @@
 //! `medulla trend beds`: bed occupancy forecasts and what-if scenarios for each ward, based on the
-//! stays in the lake.
+//! inpatient stays in the data lake.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Parsing and display of the wards' call lists and alert load.
+//! Parsing and display of the wards' call lists (alert escalation steps) and alert statistics.
 
 use schema_api::calling::{AlertLoad, CallLists, CallStep};
 

@@ -76,8 +76,8 @@ fn values(screen: &Screen, values: &[Measured]) {
         return;
     }
     screen.say("");
-    // Omit the `meaning` and `usual` columns unless a value has an interpretation. Vital signs have
-    // no reference ranges, so they have none.
+    // Omit the `meaning` (interpretation) and `usual` (reference range) columns unless a value has
+    // an interpretation. Vital signs have no reference ranges, so they have no interpretation.
     let has_meaning = values.iter().any(|one| one.meaning.is_some());
     let mut table = Table::new(match has_meaning {
         true => &["latest value", "", "meaning", "usual", "age", "source", ""],

@@ -213,7 +213,7 @@ pub(super) async fn run(command: ReviewCommand, screen: Screen) -> Result<(), Fa
 }
 
 fn inventory(screen: &Screen, answer: &Value) -> Result<(), Failure> {
-    // The nodes' own descriptions are not printed, so leave them untyped.
+    // Parse the inventory's per-node details as plain JSON, because they are not printed.
     let known: Inventory<Value> = read(answer)?;
     let mut table = Table::new(&["protocol", "address", "tls"]);
     for listener in known.listeners {

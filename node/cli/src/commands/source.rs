@@ -97,7 +97,7 @@ pub enum SourceCommand {
 
 const PURPOSE: &str = "HOPERAT";
 /// The setting for the idle time after which a source is reported as silent. It is not part of the
-/// profile.
+/// source's profile (the settings for interpreting its messages).
 const SILENCE: &str = "silent_after_minutes";
 /// The setting for the column mapping of tabular files. It is not part of the profile.
 const TABLE: &str = "table";

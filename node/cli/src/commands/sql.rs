@@ -67,7 +67,7 @@ pub async fn run(arguments: SqlArguments, screen: Screen) -> Result<(), Failure>
 /// The error message for a result that may lack acknowledged writes.
 pub(super) const BEHIND: &str = "the lake has not caught up with acknowledged writes; retry later";
 
-/// Returns a warning for each queried table that lacks rows.
+/// Returns a warning for each queried table from which some rows are missing.
 pub(super) fn incomplete_tables(answer: &Value) -> impl Iterator<Item = String> {
     let tables = answer["incomplete_tables"].as_array().into_iter().flatten();
     tables.map(|table| format!("rows are missing from {}: see lake_error", plain(table)))

@@ -42,7 +42,7 @@ pub(crate) struct Source {
     pub(crate) name: String,
     /// The path of the file, or of the archive that contains it.
     pub(crate) file: String,
-    /// Folder and kind, for the summary.
+    /// The folder and file format under which the file is counted in the summary.
     pub(crate) group: String,
 }
 
@@ -64,8 +64,8 @@ pub(crate) trait Sink {
     fn fault(&mut self, source: &Arc<Source>, line: u64, reason: &str) -> Result<(), Closed> {
         self.broken(source, format!("line {}: {reason}", line + 1))
     }
-    /// Reports that the current file was read to its end, but its own counts show that a part is
-    /// missing.
+    /// Reports that the current file was read to its end, but is incomplete, for example according
+    /// to the counts in its HL7 batch trailers.
     fn incomplete(&mut self, _source: &Arc<Source>, _reason: &str) {}
     /// Reports that the documents of the current file were in a JSON array.
     fn list(&mut self, _source: &Arc<Source>) {}

@@ -1,4 +1,4 @@
-//! Ingest statistics: outcome counts per folder and kind, and per error code.
+//! Ingest statistics: outcome counts per folder and file format, and per error code.
 
 use std::collections::{BTreeMap, BTreeSet};
 

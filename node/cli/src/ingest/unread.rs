@@ -1,4 +1,5 @@
-//! Reports the entries of a watched folder or bucket that are not read (LOSS-1).
+//! Reports the skipped entries of a watched folder or bucket, such as subfolders, symbolic links
+//! and temporary files (LOSS-1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +31,7 @@ impl Unread {
     }
 }
 
-/// The entries of one feed that are not read.
+/// The skipped entries of one feed, that is, one watched folder or bucket prefix.
 #[derive(Debug, Default)]
 pub(super) struct UnreadEntries {
     /// All watched folders and prefixes. A subfolder in this set is read by its own feed.

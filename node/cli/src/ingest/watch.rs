@@ -112,7 +112,8 @@ pub(super) async fn watch(
 pub(super) type Stall = String;
 
 impl Folder {
-    /// Sends the files that did not change since the previous poll and show no sign of a writer.
+    /// Sends the files that did not change since the previous poll and do not appear to be still
+    /// being written.
     async fn poll(&mut self, pipeline: &Pipeline, screen: Screen) -> Result<(), Stall> {
         let mut result = self.requeue_modified_files(screen);
         let unreadable = |error: io::Error| format!("the folder cannot be read: {}", error.kind());

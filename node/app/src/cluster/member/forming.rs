@@ -46,8 +46,9 @@ pub(super) async fn formation(
                 ExistingShardLayout::from_ranges(&layout.ranges, count, layout.next_id);
             Ok(Formation { epoch_floor: layout.epoch, taken_over, ..formation })
         }
-        // The layout cannot be read, but the cluster may already be formed, so continue with zero
-        // shards. If the cluster is not formed, that formation is rejected.
+        // The shard layout cannot be read, but it is not needed if the cluster is already formed.
+        // Use zero shards as a placeholder: if the cluster is not formed after all, the control
+        // plane rejects the proposal.
         Err(_) if status.last_log_index.is_some() => Ok(Formation { shards: 0, ..formation }),
         Err(SubmitError::Damaged { place }) => Err(in_use(format!("cannot read {place} from it"))),
         Err(error) => Err(in_use(error.to_string())),
