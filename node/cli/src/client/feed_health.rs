@@ -1,5 +1,6 @@
 //! The health of a feed (a continuous input, such as a watched folder) that this process ingests.
 //! A stall is printed and, if the target is HTTP, reported to the node, which shows it in its
+//! metrics and console.
 
 use std::time::Duration;
 
