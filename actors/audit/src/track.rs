@@ -1,5 +1,6 @@
 //! A hypothesis about the log's original leaf hashes, represented by the Merkle tree and hash chain
-//! that they produce.
+//! that they produce. The verifier tracks two hypotheses when a record and its stored leaf hash
+//! disagree, because either could have been altered.
 
 use schema_types::ids::ShardId;
 

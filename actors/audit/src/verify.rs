@@ -190,7 +190,7 @@ impl State {
         }
     }
 
-    /// Records evidence against the row at `index`.
+    /// Reports a finding for the row at `index` and tracks the earliest row suspected of tampering.
     fn record_evidence(&mut self, kind: FindingKind, index: u64, detail: impl Into<String>) {
         self.findings.add(kind, index, detail);
         self.suspect = Some(self.suspect.map_or(index, |earlier| earlier.min(index)));

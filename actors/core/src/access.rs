@@ -65,8 +65,8 @@ impl Grant {
     }
 
     /// Returns whether the principal is the patient that the record describes. A user who is also a
-    /// clinician may have launched an app for another person, so in that case the app's patient is
-    /// not assumed to be the user.
+    /// clinician may have launched a SMART app on another person's chart, so such a user's launch
+    /// context does not count.
     #[must_use]
     pub fn is_patient_of(&self, entity: &EntityId, facts: &Facts) -> bool {
         self.is_for_record(entity, facts)
@@ -100,8 +100,8 @@ impl Authority {
 pub struct Facts {
     /// The facilities associated with the entity. Empty if there are none on record.
     pub facilities: Vec<String>,
-    /// The security labels of the requested part of the record, or the labels that restrict the
-    /// entire record.
+    /// The security labels being authorised: those of the requested resources, or those that
+    /// restrict the entire record.
     pub labels: Vec<String>,
     /// The consent provisions of the entity and of the records merged with it.
     pub consents: Vec<Provision>,

@@ -42,9 +42,9 @@ impl ConsentQuery<'_> {
         let holds = |list: &[String], is_met: &dyn Fn(&String) -> bool| {
             list.is_empty() || list.iter().any(is_met)
         };
-        // When the entire record is accessed, a denial for one resource type applies, because the
-        // record includes that type. A permit for one resource type does not apply, because the
-        // record also contains other types.
+        // A provision may be limited to certain resource types. When the entire record is accessed,
+        // such a denial applies, because the record includes those types. Such a permit does not,
+        // because the record also contains other types.
         let is_wide = rule.stance != ConsentDecision::Permit;
         let is_of_type =
             |one: &String| self.resource_type.map_or(is_wide, |resource_type| one == resource_type);

@@ -41,7 +41,7 @@ pub enum NameKind {
     Given,
 }
 
-/// The kind of event counted in a ward's alert load.
+/// A counter in a ward's daily alert statistics (its alert load).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LoadCount {
     /// An alert was raised.
@@ -76,10 +76,10 @@ pub enum IndexEntry {
     },
     /// This entity has at least one open alert.
     OpenAlerts,
-    /// An alert of this entity may require a call to be placed.
+    /// An alert of this entity may require paging a staff member.
     Calls,
-    /// An alert counts towards a ward's alert load. The row is added to the ward's counters shortly
-    /// afterwards.
+    /// A pending increment of a ward's daily alert counters. A background task adds it to the
+    /// counters shortly afterwards.
     Load {
         /// The hospital.
         facility: String,

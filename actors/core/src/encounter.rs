@@ -55,8 +55,8 @@ pub fn movement_order(movement: &Movement) -> MovementOrder<'_> {
 /// `movements` does not matter, and duplicates are applied once. Costs one sort.
 #[must_use]
 pub fn fold_encounter(movements: &[Movement], until: Option<Timestamp>) -> FoldedEncounter {
-    // An update event gives the patient's location and so implies an encounter, but it opens the
-    // encounter only if no other event does.
+    // An update event (such as ADT^A08) gives the patient's location and so implies an encounter,
+    // but it opens the encounter only if no other event does.
     let update_opens = !movements.iter().any(|movement| opens_encounter(movement.kind));
     let mut ordered: Vec<&Movement> =
         movements.iter().filter(|movement| until.is_none_or(|end| movement.at <= end)).collect();

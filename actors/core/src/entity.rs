@@ -222,8 +222,8 @@ pub trait Entity: Sized + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Attaches the access attributes of the other merged entities to a state, replacing any
-    /// attached earlier. `others` contains every entity reachable through [`Entity::merged_with`],
+    /// Adds the consents and security labels of merged entities to an in-memory state, replacing
+    /// any added earlier. `others` contains every entity reachable through [`Entity::merged_with`],
     /// or is `None` if there are too many to read. Stored data is not changed.
     fn attach_merged(
         _entity: &EntityId,
@@ -248,8 +248,8 @@ pub trait Entity: Sized + Send + Sync + 'static {
         ConsentChange::None
     }
 
-    /// Adjusts the command of a caller who may not see data with any of `labels`, so that such data
-    /// keeps its labels.
+    /// Rewrites a command so that it cannot remove any of `labels`, the security labels whose data
+    /// the caller may not see.
     fn with_labels_kept(
         _state: &Self::State,
         command: Self::Command,
@@ -263,13 +263,15 @@ pub trait Entity: Sized + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Returns the labelled parts of a state, each with a name for [`Entity::without`] and the
-    /// attributes used to authorise access to it.
+    /// Groups a state's labelled data by security label. Each group (a "labelled part") is returned
+    /// as the name to pass to [`Entity::without`] and the attributes used to authorise access to
+    /// it.
     fn labelled_parts(_state: &Self::State) -> Vec<(String, Facts)> {
         Vec::new()
     }
 
-    /// Returns whether a command would change or delete anything in the given labelled parts.
+    /// Returns whether a command would change or delete data in the named groups of labelled data
+    /// (see `labelled_parts`).
     fn changes_parts(_state: &Self::State, _command: &Self::Command, _parts: &[String]) -> bool {
         false
     }
@@ -286,9 +288,9 @@ pub trait Entity: Sized + Send + Sync + 'static {
     /// for a nonexistent entity.
     const UNKNOWN: (ErrorCode, &'static str) = (ErrorCode::AccessDenied, "no policy allows this");
 
-    /// Returns the row that live queries read instead of activating the entity, encoded as defined
-    /// in `schema/wire`, or `None` if there should be no row. Pure, and recomputed after every
-    /// event.
+    /// Returns the summary row that live queries (queries across current entity states) read
+    /// instead of activating the entity, encoded as defined in `schema/wire`, or `None` if there
+    /// should be no row. Pure, and recomputed after every event.
     fn live_row(_entity: &EntityId, _state: &Self::State) -> Option<Vec<u8>> {
         None
     }
@@ -297,8 +299,9 @@ pub trait Entity: Sized + Send + Sync + 'static {
     const HAS_MOMENTS: bool = false;
 
     /// Calls `found` with each effective time in an event. The second argument is true if the data
-    /// is of a high-frequency kind that mostly arrives in real time. Pure. The result must never
-    /// change for a recorded event, because the event is indexed by these times.
+    /// is of a high-frequency kind, such as measurements, that mostly arrives in real time. Pure.
+    /// The result must never change for a recorded event, because the event is indexed by these
+    /// times.
     fn moments(
         _event: &Self::Event,
         _recorded_at: Timestamp,

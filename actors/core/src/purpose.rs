@@ -48,8 +48,8 @@ impl WithheldData {
         Self::ALL.iter().find(|(known, _)| *known == purpose).map(|(_, needless)| *needless)
     }
 
-    /// Returns the implicit label of all such parts of a record. It starts with a space, so it
-    /// cannot collide with a FHIR security label.
+    /// Returns the pseudo security label that stands for this category of data in a list of
+    /// withheld labels. It starts with a space, so it cannot collide with a FHIR security label.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -58,7 +58,7 @@ impl WithheldData {
         }
     }
 
-    /// Returns the variant that has the given implicit label.
+    /// Parses a pseudo security label returned by `label`.
     #[must_use]
     pub fn from_label(label: &str) -> Option<Self> {
         Self::ALL.map(|(_, needless)| needless).into_iter().find(|one| one.label() == label)

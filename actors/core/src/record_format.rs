@@ -7,15 +7,15 @@
 pub enum RecordFormat {
     /// The format of the first release.
     First,
-    /// Adds leaves of absence, results given as a bound, alerts for flagged results, encounters of
-    /// merged records, and encounters evicted from a facility's state.
+    /// Adds leaves of absence, results with a comparator (such as `<5`), alerts for flagged
+    /// results, encounters of merged records, and encounters evicted from a facility's state.
     Second,
     /// Adds home monitoring plans.
     Third,
     /// Adds identity checks in commands, former names, corrections and device association periods.
     Fourth,
-    /// Adds audit records indexed by buckets of patients, and linked resources under patients'
-    /// keys.
+    /// Adds the indexing of audit records by patient hash bucket, and the encryption of resources
+    /// linked to a patient with that patient's key.
     Fifth,
 }
 

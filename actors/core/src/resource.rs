@@ -34,9 +34,9 @@ pub enum WriteMode {
     },
 }
 
-/// The status of the deletion marker that a transfer leaves at the former owner. The marker has the
-/// same version number as the first version at the new owner and is not part of the resource's
-/// history.
+/// The status of the tombstone that remains at the former owner when a resource moves to another
+/// entity. The tombstone has the same version number as the first version at the new owner and is
+/// not part of the resource's history.
 pub const TRANSFERRED: &str = "transferred";
 
 /// Returns whether a version only records that the resource moved to another owner.

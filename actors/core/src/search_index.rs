@@ -60,8 +60,8 @@ pub const fn search_parameter_id(resource_type: &str, parameter: &str) -> u32 {
     add(add(add(2_166_136_261, resource_type.as_bytes()), b"."), parameter.as_bytes())
 }
 
-/// Returns the length class of a period. Each class covers periods up to twice as long as the
-/// previous class.
+/// Returns the index bucket ("length class") for a period of this length. Each class covers periods
+/// up to twice as long as the previous class.
 #[must_use]
 pub fn period_class(begin: i64, end: i64) -> u8 {
     if end == i64::MAX {

@@ -22,7 +22,7 @@ use crate::state::{State, associated_patient_at};
 pub struct ClockAssessment {
     /// The device clock minus the hospital clock after the batch, in microseconds.
     pub offset_micros: i64,
-    /// The clock step that is still unconfirmed after the batch.
+    /// A suspected backward jump of the device clock (a clock step) that is not yet confirmed.
     pub pending: Option<ClockStep>,
     /// The clock step that the batch confirms. Values received since the step were dated too early.
     pub confirmed: Option<ClockStep>,
@@ -72,8 +72,8 @@ pub fn assess(
     if let Some(open) = state.clock_step.filter(|open| drift(open) <= LIVE_DELAY_MICROS_MAX) {
         let elapsed = summary.received_at.micros_since(open.since);
         // A constant lag can also be a backlog from the previous patient that is replayed in real
-        // time. The shorter confirmation time is therefore used only if the correction would not
-        // remove values from a patient's record.
+        // time. The shorter confirmation time is therefore used only if correcting the timestamps
+        // would not move values out of a patient's association period.
         let is_harmless = open.is_initial && !changes_patient(state, dated, summary.received_at);
         let needed =
             if is_harmless { INITIAL_CONFIRMATION_MICROS } else { STEP_CONFIRMATION_MICROS };
@@ -97,9 +97,9 @@ fn is_certain_clock_error(state: &State, summary: &SampleSummary, seen: i64) -> 
     let dated = to_hospital_time(summary.device_time, state.clock_offset_micros);
     let was_never_set = summary.received_at.micros_since(dated) > BACKLOG_MICROS_MAX
         && associated_patient_at(state, dated).is_none();
-    // A timestamp that matches the current time normally means that the clock was corrected. A
-    // backlog from a fast clock can match too, but a clock step is then pending, so that case is
-    // excluded.
+    // A timestamp that matches the arrival time normally means that the device clock was corrected.
+    // Old buffered data from a clock that runs ahead can match by coincidence, but earlier batches
+    // of that backlog would have left a clock step pending, so require that none is.
     let was_set_right =
         seen.saturating_abs() <= LIVE_DELAY_MICROS_MAX && state.clock_step.is_none();
     let is_first_heartbeat = state.last_received_at.is_none() && summary.samples == 0;
@@ -123,8 +123,8 @@ pub fn offset_after(state: &State, summary: &SampleSummary) -> i64 {
     estimate - (estimate - seen) / CLOCK_DECAY_DIVISOR
 }
 
-/// Returns whether moving a value's time from `from` to `to` would remove the value from a
-/// patient's record.
+/// Returns whether redating a value from `from` to `to` would take it away from the patient who was
+/// associated with the device at `from`.
 fn changes_patient(state: &State, from: Timestamp, to: Timestamp) -> bool {
     associated_patient_at(state, from)
         .is_some_and(|patient| associated_patient_at(state, to) != Some(patient))

@@ -68,7 +68,7 @@ pub enum Command {
 /// One page of the measurements from a device that an entity has stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredValues {
-    /// The values that were requested.
+    /// The request that this page answers, which selects the entity and the period.
     pub scope: Reattribution,
     /// The current version of each value on this page.
     pub observations: Vec<Observation>,

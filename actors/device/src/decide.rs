@@ -59,7 +59,8 @@ pub(crate) fn decide_in_form(
         Command::Notice(DeviceNotice::AssociationEnded { patient, since, at }) => {
             Ok(association::decide_ended(state, context, &patient, since, at))
         }
-        // This notice carries no page of values from a journal, so there is nothing to move.
+        // The runtime normally attaches the affected values and sends `Command::Reattribute`. A
+        // bare notice has no values, so there is nothing to move.
         Command::Notice(DeviceNotice::Reattribute(scope)) => {
             let values = StoredValues { scope, observations: Vec::new(), next: None };
             Ok(reattribution::decide_reattribute(state, context, values))

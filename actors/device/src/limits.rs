@@ -3,8 +3,9 @@
 
 use schema_types::time::{MICROS_PER_DAY, MICROS_PER_MINUTE, MICROS_PER_SECOND};
 
-/// Maximum number of open gaps. Beyond this the oldest gap is discarded, and a batch that later
-/// fills it is treated as a duplicate. Its observations are still forwarded.
+/// Maximum number of tracked gaps in the batch sequence numbers. Beyond this the oldest gap is
+/// discarded, and a batch that later fills it is treated as a duplicate. Its observations are still
+/// forwarded.
 pub const GAPS_MAX: usize = 256;
 
 /// Maximum number of past associations. Beyond this the oldest is discarded, and samples from its
@@ -57,8 +58,8 @@ pub const BACKLOG_MICROS_MAX: i64 = 30 * MICROS_PER_DAY;
 /// microseconds.
 pub const REPEAT_MICROS_MAX: i64 = 60 * MICROS_PER_MINUTE;
 
-/// When a batch has more delay than the clock offset estimate implies, the estimate moves towards
-/// the batch's offset by the difference divided by this value.
+/// The smoothing divisor for lowering the clock offset estimate. If a batch shows a lower offset
+/// than the estimate, the estimate falls by the difference divided by this value.
 pub const CLOCK_DECAY_DIVISOR: i64 = 8;
 
 /// The battery level at full charge, in percent. Higher reported values are ignored.

@@ -21,7 +21,8 @@ struct BedUsage {
     left_at: Option<Timestamp>,
 }
 
-/// Builds the bed board from all recorded events. Costs one fold per ADT event.
+/// Builds the bed board from all recorded events. Replays each encounter once for each of its ADT
+/// events.
 #[must_use]
 pub fn board(site: Site<'_>, state: &State) -> BedBoard {
     let mut uses: BTreeMap<BedKey, BedUsage> = BTreeMap::new();

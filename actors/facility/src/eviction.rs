@@ -47,8 +47,9 @@ fn ended_since(site: Site<'_>, stay: &Stay) -> Option<Timestamp> {
     last.filter(|_| is_over)
 }
 
-/// Returns the encounters that must not be evicted, because they are the evidence that a ward or
-/// bed exists or show when a bed was last vacated (FAC-5). There are at most a few per bed.
+/// Returns the encounters that must not be evicted: one that mentions each location, so that the
+/// census and bed board still list it, and the one that last vacated each bed, which determines
+/// whether the bed is dirty (FAC-5). There are at most a few per bed.
 fn retained_encounters<'a>(site: Site<'a>, state: &'a State) -> BTreeSet<&'a EncounterKey> {
     let mut places: BTreeMap<(&str, &str, &str), &EncounterKey> = BTreeMap::new();
     let mut left: BTreeMap<BedKey, (Timestamp, &EncounterKey)> = BTreeMap::new();

@@ -62,7 +62,8 @@ pub fn forecast(hours: &[Census], ward: Option<&str>) -> Forecast {
 }
 
 /// Returns the index at which the usable history starts: the first drop in the census. Before that,
-/// the data includes only patients who are still admitted.
+/// no discharges were recorded, so the data covers only patients who were still admitted when the
+/// feed started.
 fn history_start(hours: &[Census]) -> usize {
     let totals: Vec<u32> = hours.iter().map(|hour| occupied_count(hour, None)).collect();
     totals.windows(2).position(|pair| pair[1] < pair[0]).unwrap_or(hours.len().saturating_sub(1))

@@ -1,6 +1,6 @@
-//! Derives a patient's location history by folding the encounter at each of its ADT events.
-//! Locations in other facilities count as no location. Bed occupancy across encounters is computed
-//! elsewhere.
+//! Derives a patient's location history by computing the encounter's state after each of its ADT
+//! events. Locations in other facilities count as no location. Bed occupancy across encounters is
+//! computed elsewhere.
 
 use std::collections::BTreeSet;
 

@@ -11,8 +11,8 @@ use crate::weights::{
     FORM_OF_SIBLING, NAME_OF_SIBLING, NUMBER_OF_RELATIVE, NonMatchHypothesis, Surprisal,
 };
 
-/// The surprisal of a change of address between two records, in hundredths of a bit. It caps the
-/// evidence that different addresses provide against a match.
+/// The surprisal (negative log probability) of a change of address between two records, in
+/// hundredths of a bit. It caps the evidence that different addresses provide against a match.
 const ADDRESS_CHANGE_SURPRISAL: i32 = 250;
 
 /// At or below this score, two records are different people even if a third record resembles both.
@@ -36,8 +36,8 @@ pub struct Comparison {
     pub score: i32,
     /// The most likely relationship if the records are two different people.
     pub others: NonMatchHypothesis,
-    /// The weight for a match that results from the rarity of the relationship in `others`, in
-    /// hundredths of a bit.
+    /// The prior log odds of a duplicate record against the relationship in `others`, in hundredths
+    /// of a bit. The rarer that relationship is, the more this favours a match.
     pub prior: i32,
     /// The deterministic rule that takes precedence over the score, if any.
     pub rule: Option<Rule>,

@@ -16,7 +16,7 @@ use crate::person::Person;
 pub struct Features {
     pub(crate) family: Name,
     pub(crate) given: Name,
-    /// The surprisal of an unrelated person having the same family or given name.
+    /// How common the family and given names are. Agreement on a common name is weaker evidence.
     pub(crate) rarity: Rarity,
     pub(crate) suffix: Option<Suffix>,
     pub(crate) birth: Option<Birth>,

@@ -7,7 +7,8 @@ use std::sync::LazyLock;
 
 use crate::names::Name;
 
-/// Names grouped by the surprisal of an unrelated person having the name, in hundredths of a bit.
+/// Names grouped by the surprisal (negative log probability) of an unrelated person having the
+/// name, in hundredths of a bit.
 type Tiers = [(i32, &'static str); 3];
 
 /// Family names with frequencies of one in 120, 350 and 1000 people.

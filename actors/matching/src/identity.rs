@@ -89,8 +89,8 @@ pub struct Subject {
 
 impl Subject {
     /// Returns the index of the primary identifier: the first record number, otherwise the first
-    /// other identifier, otherwise the first placeholder. A new record is named after this
-    /// identifier.
+    /// other identifier, otherwise the first placeholder. The key of a new record is derived from
+    /// this identifier.
     #[must_use]
     pub fn primary(&self) -> Option<usize> {
         let rank = |one: &PatientIdentifier| (one.is_placeholder(), !one.kind().is_record_number());
@@ -181,14 +181,14 @@ pub fn verify(subject: &Subject, candidate: &Candidate) -> Option<Contradiction>
     if let Some(link) = link {
         return assess(subject, 0, candidate, link).objection;
     }
-    // If both sides have identifiers but share none, a correction is indistinguishable from a
-    // sibling's data, so the input is compared as strictly as a reference.
+    // If the input and the candidate both have identifiers but share none, different demographics
+    // could be a correction or could be a sibling's. Apply the strict rules of `Intent::Reference`.
     let intent =
         if own.is_empty() || theirs.is_empty() { candidate.intent } else { Intent::Reference };
     let (support, contradicted) = compare(subject, candidate, intent);
     let has_placeholder = own.iter().any(|one| theirs.iter().any(|other| one.is_same(other)));
-    // An id from another system may equal one of ours by chance, so a reference with doubtful
-    // demographics is not accepted.
+    // An id from another system may equal one of ours by chance, so an `Intent::Reference` input
+    // with doubtful demographics is not accepted.
     let is_doubtful = candidate.intent == Intent::Reference && support < Support::Neutral;
     let is_unconfirmed = is_doubtful || has_placeholder && support < Support::Confirms;
     contradicted
@@ -235,8 +235,9 @@ fn are_different_people(one: &Candidate, other: &Candidate) -> bool {
 
 fn assess(subject: &Subject, at: usize, candidate: &Candidate, link: Link) -> Assessment {
     let has_record_number = candidate.identifiers.iter().any(|one| one.kind().is_record_number());
-    // Some sites use the national number as their only patient number, so it counts as the
-    // patient's own number if the candidate has no record number.
+    // Check whether the shared identifier is the patient's own number, which alone entitles the
+    // input to correct demographics. Some sites use the national number as their only patient
+    // number, so it qualifies if the candidate has no record number.
     let is_own_number = link.is_primary
         && link.is_exact
         && !link.is_placeholder
@@ -258,8 +259,8 @@ fn assess(subject: &Subject, at: usize, candidate: &Candidate, link: Link) -> As
         } else if has_other_record_number && !is_confirmed_number {
             Some(Contradiction::RecordNumber)
         } else {
-            // An equal identifier value without a common authority is not enough to identify an
-            // unidentified patient.
+            // An input may put a real name to an unidentified patient only if the shared identifier
+            // has the same assigning authority on both sides, not merely the same value.
             let identifies = candidate.records.iter().all(Traits::is_unidentified)
                 && subject.traits.describes_person()
                 && !subject.traits.is_unidentified();
@@ -271,8 +272,8 @@ fn assess(subject: &Subject, at: usize, candidate: &Candidate, link: Link) -> As
     Assessment { candidate: at, link, support, has_other_record_number, objection }
 }
 
-/// Returns whether a rejected candidate makes the input a conflict. If not, the input has an
-/// identifier of its own and is about a new patient.
+/// Returns whether a candidate that shares an identifier with the input, but failed the comparison,
+/// makes the input a conflict. If no candidate does, a new patient is created.
 fn blocks_new_patient(one: &Assessment, candidates: &[Candidate]) -> bool {
     let link = &one.link;
     if !link.is_primary {
@@ -284,12 +285,12 @@ fn blocks_new_patient(one: &Assessment, candidates: &[Candidate]) -> bool {
     }
     let registers = candidates[one.candidate].intent != Intent::Reference;
     // Equal values without a common assigning authority can be a coincidence, so they block a new
-    // patient only if the input is a reference that specifies no authority.
+    // patient only if the input is an `Intent::Reference` that specifies no authority.
     link.is_exact || !(link.has_own_authority || registers)
 }
 
-/// Returns the contradiction, if any, by which another candidate prevents a match with the best
-/// candidate.
+/// Returns why the candidate `other` prevents a match with `best`, for example because it is a
+/// different person who fits equally well, or `None` if it does not.
 fn objection_of_rival(
     best: &Assessment,
     other: &Assessment,
@@ -300,7 +301,8 @@ fn objection_of_rival(
     }
     let is_confirmed = best.support == Support::Confirms;
     if other.link.is_primary && other.link.is_exact && !best.link.is_primary {
-        // A secondary identifier never overrides the record number.
+        // The input's primary identifier points to `other`. Only a record number with confirming
+        // demographics can override that, never a secondary identifier such as an insurance number.
         let may_override = is_confirmed && best.link.kind.is_record_number();
         return other.objection.filter(|_| !may_override);
     }

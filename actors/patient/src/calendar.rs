@@ -109,7 +109,8 @@ pub struct Schedule<'a> {
 }
 
 impl Schedule<'_> {
-    /// Returns the last window whose reporting time is at or before `at`, and the next window.
+    /// Returns the last window whose missing results are reported (`told_at`) at or before `at`,
+    /// and the window that follows it.
     #[must_use]
     pub fn windows_around(&self, at: Timestamp) -> (Option<Window>, Option<Window>) {
         let (begin, end) = (self.begin(), self.day_begin(self.expected.until));

@@ -51,8 +51,8 @@ pub enum Command {
         /// The writes, in order.
         writes: Vec<ResourceWrite>,
     },
-    /// Applies a message's report and stores the resources derived from it, atomically. The reply
-    /// is the same as for the report alone ([`Command::ApplyAdt`] or
+    /// Applies an ADT or observation report and stores the FHIR resources derived from the same
+    /// message, atomically. The reply is the same as for the report alone ([`Command::ApplyAdt`] or
     /// [`Command::RecordObservations`]).
     ReportWithResources {
         /// The report.
@@ -71,7 +71,7 @@ pub enum Command {
         /// The alert.
         alert: AlertId,
     },
-    /// Suspends calls about an open alert for a period. Returns [`Reply::Alerts`] with that alert.
+    /// Suspends paging for an open alert for a period. Returns [`Reply::Alerts`] with that alert.
     MuteAlert {
         /// The alert.
         alert: AlertId,
@@ -91,7 +91,7 @@ pub enum Command {
         /// The alert.
         alert: AlertId,
     },
-    /// Assigns the ward's call list to an alert. Returns [`Reply::Done`].
+    /// Assigns the ward's call list (whom to page, and when) to an alert. Returns [`Reply::Done`].
     ListCalls {
         /// The alert.
         alert: AlertId,
@@ -122,7 +122,8 @@ pub enum Command {
         /// The other record.
         other: EntityId,
     },
-    /// Applies this record's part of a correction of misfiled data. Returns [`Reply::Done`].
+    /// Removes or adds this record's data as specified by a correction of misfiled data. Returns
+    /// [`Reply::Done`].
     Correct(Box<crate::corrections::CorrectionCommand>),
 }
 
@@ -382,7 +383,8 @@ pub struct ExplainedInput {
     /// The origin of the value. `None` if the value has since been dropped from the bounded
     /// history.
     pub provenance: Option<Provenance>,
-    /// The retired record that contributes the value, or `None` if it belongs to this record.
+    /// The merged (retired) record that the value came from, or `None` if it belongs to this
+    /// record.
     pub contributed_by: Option<EntityId>,
 }
 

@@ -16,7 +16,8 @@ use crate::resource_write::ResourceWrite;
 const OBSERVATION: &str = "Observation";
 /// The prefix of `meta.source` in resources derived from HL7 v2 messages.
 pub const HL7_SOURCE: &str = "urn:medulla:source:";
-/// The resource types whose business identifiers are commonly shared by different items.
+/// The resource types in which several resources commonly share one business identifier, so that
+/// the identifier cannot serve as a fingerprint.
 const SHARED_NUMBERS: [&str; 4] = ["Claim", "ClaimResponse", "Coverage", "ExplanationOfBenefit"];
 
 /// The changes that a correction makes to one record. If a correction affects two records, the
@@ -50,7 +51,8 @@ pub fn operation(kind: CorrectionKind) -> String {
     format!("{}-{}", actors_core::CORRECT, kind.label())
 }
 
-/// Returns the fingerprint of a resource, from the digest of its content as sent.
+/// Returns the fingerprint of a resource, from the digest of its content as sent. Fingerprints
+/// recognise removed data that is resent under another id.
 #[must_use]
 pub fn resource_fingerprint(digest: &MessageDigest) -> u64 {
     digest.0.first_chunk().copied().map_or(0, u64::from_be_bytes)
@@ -129,14 +131,14 @@ pub fn removed_by<'a>(corrections: &'a [Correction], key: (&str, &str)) -> Optio
     (item.change == ItemChange::Removed).then_some(correction)
 }
 
-/// Returns the reason for rejecting an item that a correction has removed. It contains no patient
-/// data (PHI-1).
+/// Returns the error message for a resend of data that a correction has removed. It contains no
+/// patient data (PHI-1).
 #[must_use]
 pub fn resend_reason(correction: &Correction) -> String {
     format!("correction {} removed this item from the record as misfiled", correction.id)
 }
 
-/// Like [`removed_by`], for content under any id.
+/// Like [`removed_by`], but looks the resource up by its content fingerprint instead of its id.
 pub(crate) fn content_removed_by(
     corrections: &[Correction],
     fingerprint: u64,
@@ -147,8 +149,8 @@ pub(crate) fn content_removed_by(
         .find_map(|item| removed_by(corrections, (&item.key.resource_type, &item.key.id)))
 }
 
-/// Returns whether a split correction moved a source message's data to another record and has not
-/// been reverted.
+/// Returns whether a source message's data was moved to another record by a split (a correction
+/// that separates two people's data) that has not been reverted.
 #[must_use]
 pub fn is_split_off(corrections: &[Correction], message: &MessageDigest) -> bool {
     let latest = corrections.iter().rfind(|correction| correction.has_message(message));

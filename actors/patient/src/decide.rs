@@ -190,8 +190,8 @@ fn decide_in(
     }
 }
 
-/// Decides the report in a message. Only reports may be combined with resources, which prevents
-/// commands from nesting recursively.
+/// Decides the inner command of a `ReportWithResources`. Only ADT and observation reports are
+/// allowed there, which prevents commands from nesting recursively.
 fn decide_report(draft: &mut PendingDecision<'_>, report: Command) -> DecideResult<CommandOutcome> {
     if matches!(report, Command::ApplyAdt(_) | Command::RecordObservations(_)) {
         return decide_in(draft, report);

@@ -50,8 +50,8 @@ fn put_write_in_form(write: &mut ResourceWrite, form: RecordFormat) -> Result<()
     Ok(())
 }
 
-/// Converts a bounded value such as `<5` to text. The first format version has no bounds and would
-/// read it as 5.
+/// Converts a value with a comparator, such as `<5`, to text. The first format version has no
+/// comparators and would read it as 5.
 fn bound_to_text(observation: &mut Observation) {
     let bound = std::mem::replace(&mut observation.details.bound, Bound::Exact);
     if bound == Bound::Exact {

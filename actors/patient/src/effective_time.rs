@@ -5,8 +5,8 @@ use schema_types::time::Timestamp;
 
 use crate::event::Event;
 
-/// The earliest effective time (the Unix epoch). Earlier source timestamps and contributed times
-/// are clamped to it.
+/// The earliest effective time (the Unix epoch). Earlier source timestamps and times of values from
+/// merged records are clamped to it.
 const BEGIN: Timestamp = Timestamp::from_unix_micros(0);
 
 /// Returns the effective time of an event, or `None` for score results, each of which has its own

@@ -18,8 +18,8 @@ use crate::limits::{CALLS_MAX, ESCALATIONS_MAX, WARNING_PACE, WORSE_POINTS, esca
 pub enum NextEscalation<'a> {
     /// The mute expires and the alert awaits acknowledgement again.
     Unmuted(Timestamp),
-    /// A call is placed, to the recipient of a call list step or, without a step, to the users who
-    /// monitor alerts.
+    /// A page is sent to the recipient of the given call list step or, if there is no step, to the
+    /// users who monitor alerts.
     Call(Timestamp, Option<&'a CallStep>),
 }
 

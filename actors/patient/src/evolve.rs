@@ -78,9 +78,9 @@ pub fn evolve(state: &mut State, event: &Event) {
     );
 }
 
-/// Folds an event that affects only one part of the state. The other parts may be absent, because a
-/// pending decision copies only what it changes. Values, and the scores they invalidate, are not
-/// handled here; see [`evolve`].
+/// Folds an event that reads and changes only its own fields of the state, such as the alerts. The
+/// other fields may be empty, because a `PendingDecision` copies only the fields that it changes.
+/// Measured values, and the scores they invalidate, are not handled here; see [`evolve`].
 pub(crate) fn evolve_part(state: &mut State, event: &Event) {
     match event {
         Event::DemographicsStated { registration, patch, stated_at } => {

@@ -33,7 +33,7 @@ pub const ENCOUNTER_GAP_MICROS_MAX: i64 = MICROS_PER_HOUR;
 /// Maximum number of corrections per record, including reverts. At the limit only reverts are
 /// accepted.
 pub const CORRECTIONS_MAX: usize = 1_024;
-/// Maximum number of items and source messages across all corrections of one record.
+/// Maximum number of affected resources and source messages across all corrections of one record.
 pub const CORRECTED_ITEMS_MAX: usize = 100_000;
 /// Maximum number of records merged into one patient.
 pub const LINKS_MAX: usize = 32;
@@ -53,8 +53,8 @@ pub const FLAGGED_CODE_CHARACTERS_MAX: usize = 40;
 pub const RESOLVED_ALERTS_MAX: usize = 32;
 
 /// Maximum number of values per measure in the live state, on each of the two timelines (present
-/// and future-dated). This covers one value every 15 minutes for 16 hours, which exceeds a spot
-/// value's validity, and far more than a week of laboratory values.
+/// and future-dated). This covers one value every 15 minutes for 16 hours, which exceeds the time
+/// for which a vital sign reading counts as current, and far more than a week of laboratory values.
 pub const HISTORY_VALUES_MAX: usize = 64;
 /// Maximum age of a value relative to the latest value of its measure, in microseconds. Creatinine
 /// baselines look back 7 days, and one more day lets late results find their baseline. The latest

@@ -31,9 +31,9 @@ pub fn row(_entity: &EntityId, state: &State) -> Option<Vec<u8>> {
     is_known(state).then(|| row_without(state, &Withheld::of_parts(state, false)))
 }
 
-/// Builds a survivor's row without the values that are labelled in the other merged records, or
-/// returns `None` if the stored row can be used. The stored row depends only on the record's own
-/// journal.
+/// Builds the row of a merge survivor, also excluding values that have a security label in one of
+/// the other merged records. Returns `None` if the stored row can be used instead. The stored row
+/// cannot reflect such labels, because it depends only on the record's own journal.
 #[must_use]
 pub fn row_of_merge(state: &State) -> Option<Vec<u8>> {
     let has_labels = state.merge_marks.0.as_ref().is_some_and(|merge| !merge.labelled.is_empty());
@@ -42,8 +42,8 @@ pub fn row_of_merge(state: &State) -> Option<Vec<u8>> {
 }
 
 fn row_without(state: &State, withheld: &Withheld) -> Vec<u8> {
-    // Compute the flags from the complete record, which may look unrestricted once withheld data is
-    // removed.
+    // Compute the access control flags from the complete record, which may look unrestricted once
+    // withheld data is removed.
     let is_plain = state.marks.is_empty() && !is_merged(state);
     let is_guarded = is_merged(state)
         || state.marks.values().any(|marks| marks.consent.is_some())

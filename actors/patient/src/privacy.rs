@@ -1,6 +1,6 @@
 //! The access control attributes of a record. All merged records belong to one person, so a consent
-//! denial in any of them applies to all, as does a label that restricts the patient. A permit
-//! covers only the labels of its own record.
+//! denial in any of them applies to all, as does a label that restricts the patient. A consent
+//! permit unlocks only the labelled data in the record that contains the consent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use schema_types::privacy::{ConsentDecision, LabelledRecord, MergeMarks, Provisi
 
 use crate::state::State;
 
-/// The name prefix of a labelled part (the data that carries one security label) whose label is in
-/// another merged record. The prefix starts with a space, so it cannot collide with a security
-/// label.
+/// The prefix that distinguishes a security label in another merged record from the same label in
+/// this record, so that access to each is authorised separately. It starts with a space, so it
+/// cannot collide with a security label.
 pub(crate) const MERGED_PART: &str = " merged ";
 
 /// Returns whether a label on a resource restricts the entire record: `R` or `V` on the Patient.
@@ -76,8 +76,9 @@ pub(crate) fn facts(state: &State) -> Facts {
     }
 }
 
-/// For a merged record, returns the consents of each record whose labels restrict the patient, or
-/// this record's own consents if no record does. Empty if the record is not merged.
+/// Returns the consents of each record that must permit access to a merged patient: every record
+/// whose Patient is labelled `R` or `V` or, if there is none, this record. Empty if the record is
+/// not merged.
 fn holders(state: &State) -> Vec<Vec<Provision>> {
     if state.merge_marks.0.is_none() {
         return Vec::new();
@@ -91,9 +92,8 @@ fn holders(state: &State) -> Vec<Vec<Provision>> {
     holders
 }
 
-/// Returns the labelled parts of a record, each with its name and access attributes. There is one
-/// part for each of the record's own security labels, and one for each label of the other merged
-/// records.
+/// Returns each security label with the attributes used to authorise access to the data that
+/// carries it. Labels from other merged records are listed separately, prefixed with `MERGED_PART`.
 pub(crate) fn labelled_parts(state: &State) -> Vec<(String, Facts)> {
     let own: BTreeSet<&String> = own_labels(state).map(|(_, label)| label).collect();
     let mut merged: BTreeMap<&String, BTreeSet<&Vec<Provision>>> = BTreeMap::new();
@@ -145,7 +145,7 @@ pub(crate) fn attach(
 
 /// Collects the security labels and consents of the other merged records. The survivor decides a
 /// merge or unmerge and notifies the retired record afterwards, so two records count as merged
-/// exactly while the survivor has the link.
+/// exactly while the survivor lists the retired record in its `links`.
 fn marks_of_merge(this: (&EntityId, &State), others: &BTreeMap<&EntityId, &State>) -> MergeMarks {
     let mut marks = MergeMarks::default();
     let mut waiting = vec![this];

@@ -1,5 +1,6 @@
 //! The view of a patient's values that models read: the record's own values and those of merged
-//! records, on one timeline. Future-dated values are only ever combined with each other (PAT-4).
+//! records. A view has either the future-dated values or all others (the two "timelines"), so that
+//! they are never scored together (PAT-4).
 
 use std::collections::BTreeMap;
 
@@ -119,8 +120,8 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Returns the record's own values and each set of contributed values, oldest first, with their
-    /// source record.
+    /// Returns one series per source record, oldest value first: this record's own, and one for
+    /// each record merged into it.
     fn sources(
         &self,
         measure: Measure,
@@ -288,6 +289,7 @@ pub fn without_parts(result: &ScoreResult) -> Score {
     }
 }
 
-/// The effective time that marks a contributed value as withdrawn at its source. Such a value is
-/// not shown in any history, but overrides older copies of the value that arrive later.
+/// The sentinel effective time for a value that was copied from a merged record and then withdrawn
+/// there. Such a tombstone is not shown in any history, but overrides older copies of the value
+/// that arrive later.
 pub(crate) const WITHDRAWN_AT: Timestamp = Timestamp::MIN;

@@ -87,8 +87,9 @@ pub(crate) fn labels_written(state: &State, command: &Command) -> Vec<String> {
     labels.into_iter().cloned().collect()
 }
 
-/// Makes each write retain the labels whose data the writer may not see. Otherwise a caller could
-/// rewrite or delete a withheld resource and then read its earlier versions.
+/// Makes each write keep the resource's existing security labels that are in `labels`, which the
+/// caller is not cleared for. Otherwise the caller could drop a label by rewriting or deleting the
+/// resource, and then read its earlier versions.
 pub(crate) fn with_labels_kept(state: &State, mut command: Command, labels: &[String]) -> Command {
     let (Command::StoreResources { writes, .. } | Command::ReportWithResources { writes, .. }) =
         &mut command
@@ -133,7 +134,7 @@ impl Withheld {
     }
 
     /// Withholds the labelled resources of the record, or of all its merged records, except the
-    /// Patient. Used for rows that are read only by callers who may see the patient.
+    /// Patient. Used for live query rows, which are read only by callers who may see the patient.
     pub(crate) fn of_parts(state: &State, is_of_merge: bool) -> Self {
         let labels: Vec<(&ResourceKey, &String)> =
             if is_of_merge { all_labels(state).collect() } else { own_labels(state).collect() };
@@ -185,8 +186,9 @@ impl Withheld {
                     || report.movement.iter().any(|(id, _)| self.hides_encounter(id))
             }
             Command::RecordObservations(report) => {
-                // Only labelled results are certain to exist already, so only they count as
-                // changed.
+                // Adding a result is allowed even if the entire record is withheld. Only a result
+                // with its own security label is known to exist already, so only such a result
+                // counts as changed.
                 let labelled = Self { is_whole: false, ..self.clone() };
                 report.observations.iter().any(|one| labelled.hides_observation(&one.id))
             }

@@ -1,4 +1,4 @@
-//! Combines the parts of a score into its result.
+//! Combines the components of a score into its total.
 
 use rust_decimal::Decimal;
 use schema_types::score::Band;

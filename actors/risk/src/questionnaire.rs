@@ -77,8 +77,10 @@ static SCALES: [Scale; 3] = [
 ];
 
 impl Scale {
-    /// Returns whether a questionnaire uses this scale: it has a question that is specific to the
-    /// scale, and none from the rest of a longer scale that includes this one.
+    /// Returns whether a questionnaire uses this scale. It must contain one of the scale's
+    /// questions other than the `shared` ones. A short scale such as the PHQ-2 does not apply if
+    /// the questionnaire has further questions of a longer scale that includes it, such as the
+    /// PHQ-9.
     fn applies(&self, questions: &[&str]) -> bool {
         let is_present = |code: &&str| questions.contains(code);
         let is_part = SCALES.iter().any(|other| {

@@ -1,5 +1,5 @@
 //! Makes decisions durable: admission control, shard ownership, audit logs, and the single
-//! committer that batches the units of many actors into one transaction.
+//! committer that batches the writes of many actors into one transaction.
 
 pub(crate) mod admission;
 pub(crate) mod audit_log;

@@ -29,8 +29,9 @@ pub struct RuntimeConfig {
     /// The maximum number of commands in flight per entity. Default
     /// [`limits::ENTITY_IN_FLIGHT_MAX`].
     pub entity_in_flight_max: u32,
-    /// The maximum number of units in one transaction. Default [`limits::BATCH_UNITS_MAX`]. A value
-    /// of 1 commits each command separately, which is useful for measuring the benefit of batching.
+    /// The maximum number of commands in one transaction. Default [`limits::BATCH_UNITS_MAX`]. A
+    /// value of 1 commits each command separately, which is useful for measuring the benefit of
+    /// batching.
     pub batch_units_max: usize,
     /// Events between snapshots of an entity. Default 64.
     pub snapshot_interval_events: u32,

@@ -1,7 +1,7 @@
 //! The actor runtime that hosts the pure entities, and the only crate that uses ractor. It runs one
-//! supervised actor per entity, admits and routes commands, commits the units of many actors in
-//! batches, maintains the audit logs, delivers outbox messages and timers, and passivates idle
-//! entities.
+//! supervised actor per entity, admits and routes commands, commits the writes of many commands
+//! (one "unit" per command) in batches, maintains the audit logs, delivers outbox messages and
+//! timers, and passivates idle entities.
 //!
 //! This crate contains no protocol or clinical logic.
 //!

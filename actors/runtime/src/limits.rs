@@ -4,7 +4,7 @@
 pub const ENTITY_IN_FLIGHT_MAX: u32 = 512;
 /// The maximum number of commands waiting or in flight per node.
 pub const NODE_IN_FLIGHT_MAX: usize = 16_384;
-/// The maximum number of units queued for the committer.
+/// The maximum number of units queued for the committer. A unit is the writes of one command.
 pub const COMMIT_QUEUE_UNITS_MAX: usize = 32_768;
 /// The maximum number of units in one transaction.
 pub const BATCH_UNITS_MAX: usize = 4_096;
@@ -27,7 +27,8 @@ pub const ROWS_CONTIGUOUS_BYTES_MAX: usize = 16_384;
 /// The maximum size in bytes of an inline value. Larger values are stored in chunks, addressed by
 /// digest.
 pub const VALUE_INLINE_BYTES_MAX: usize = 90_000;
-/// The maximum size in bytes of one staging transaction.
+/// The maximum size in bytes of a transaction that writes the chunks of large values ahead of the
+/// commit that refers to them.
 pub const STAGE_BYTES_MAX: usize = 900_000;
 /// The number of entries that an idle actor keeps allocated in its list of commands whose
 /// idempotency records are not yet durable.
@@ -95,8 +96,8 @@ pub const TOUCHED_MAX: usize = 10_000;
 /// The maximum size in bytes of the patient set in one audit record. The rest of the record's 64
 /// KiB is reserved for its source, command id, principal, purpose and operation.
 pub const PATIENT_SET_BYTES_MAX: usize = 48 * 1_024;
-/// The minimum number of patients in a bucket at which an audit record is indexed by bucket instead
-/// of by patient.
+/// An audit record that lists many patients is indexed by hash bucket instead of by patient if it
+/// averages at least this many patients per bucket.
 pub const BUCKET_PATIENTS_MIN: usize = 16;
 /// The number of audit leaves between permanently retained tree heads.
 pub const HEAD_INTERVAL_LEAVES: usize = 1_024;
@@ -106,8 +107,9 @@ pub const PASSIVATIONS_AT_ONCE_MAX: usize = 256;
 /// An entity with at most this many events since its last snapshot is passivated without a new
 /// snapshot. Loading reads the journal in any case.
 pub const PASSIVATION_EVENTS_MAX: u32 = 32;
-/// The target number of resident entities is divided by this value to get the number that the
-/// eviction policy does not retain and that are therefore passivation candidates.
+/// Sets the headroom for passivation: the eviction cache is smaller than the target number of
+/// resident entities by the target divided by this value. Resident entities outside the cache are
+/// passivation candidates.
 pub const CANDIDATE_SHARE_DIVISOR: u64 = 16;
 /// The interval at which the passivator scans for idle entities when no capacity is needed, in
 /// milliseconds.
@@ -150,7 +152,8 @@ pub const REMOTE_CALL_BYTES_MAX: usize = 128 << 20;
 /// largest entity.
 pub const REMOTE_RESPONSE_BYTES_MAX: usize = 128 << 20;
 
-/// The maximum number of local entities held for other nodes' groups at one time.
+/// The maximum number of local entities locked ("held") at one time for atomic groups that other
+/// nodes coordinate.
 pub const GROUP_HOLDS_MAX: usize = 4_096;
 /// The maximum number of finished hold names that are retained so that late calls for them have no
 /// effect.

@@ -69,7 +69,7 @@ counters! {
     events_recorded, "medulla_runtime_events_recorded_total";
     /// Batches that are durable.
     batches_committed, "medulla_runtime_batches_committed_total";
-    /// Units in committed batches.
+    /// Units (each the writes of one command) in committed batches.
     units_committed, "medulla_runtime_units_committed_total";
     /// Rows that committed batches wrote or cleared.
     rows_committed, "medulla_runtime_rows_committed_total";
@@ -95,9 +95,10 @@ counters! {
     outbox_refused, "medulla_runtime_outbox_refused_total";
     /// Timers that fired.
     timers_fired, "medulla_runtime_timers_fired_total";
-    /// Entities held for groups coordinated by other nodes.
+    /// Entities locked for atomic groups coordinated by other nodes.
     group_members_held, "medulla_runtime_group_members_held_total";
-    /// Fencing mark renewals, which occur when an owner stops waiting for a shard's groups.
+    /// Replacements of a shard's fencing token, which occur when this node stops waiting for
+    /// another node's atomic group.
     group_marks_renewed, "medulla_runtime_group_marks_renewed_total";
     /// Whether the store's disk is full. While it is, writes are rejected and reads continue.
     store_is_full, "medulla_runtime_store_is_full";

@@ -69,8 +69,8 @@ pub fn owner(shard: u16) -> Bytes {
     family(Family::Owner).unsigned(u64::from(shard)).finish()
 }
 
-/// Returns the key of a shard's fencing mark. An atomic group of another node can commit a change
-/// to the shard's entities only while this mark is unchanged.
+/// Returns the key of a shard's fencing token. Another node can commit a multi-entity transaction
+/// (an atomic group) that changes the shard's entities only while this token is unchanged.
 #[must_use]
 pub fn hold_mark(shard: u16) -> Bytes {
     family(Family::HoldMark).unsigned(u64::from(shard)).finish()
@@ -149,7 +149,8 @@ pub fn index_range(name: &str) -> KeyRange {
     KeyRange::prefix(&family(Family::Index).text(name).finish())
 }
 
-/// The value of a data key row while destroyed keys are still present in the keyring file.
+/// The value read from a `data_key` row while a destroyed encryption key is still in the keyring
+/// file, which means that an erasure is not yet complete.
 pub const KEYS_UNSAVED: &[u8] = b"unsaved";
 
 /// Returns the key of the row that represents an entity's data key. The row exists if the entity

@@ -23,8 +23,9 @@ use crate::event::Event;
 use crate::limits::CLOCK_STEP_MICROS;
 use crate::state::{State, associated_patient_at};
 
-/// Requests, from their previous owners, the values in a period that now belongs to `owner` (`None`
-/// for the device itself). `state` is the state before the change.
+/// Starts reattributing a period that now belongs to `owner` (`None` for the device itself):
+/// returns one `Reattribute` message for each other entity that owned some of that period. `state`
+/// is the state before the change.
 pub(super) fn after_association(
     state: &State,
     context: &Context<'_>,
@@ -39,7 +40,8 @@ pub(super) fn after_association(
     others.map(|holder| first_request(context, holder, (from, to), recorded_since, 0)).collect()
 }
 
-/// Requests the values that were dated using the previous clock offset while `step` was pending.
+/// Returns the `Reattribute` messages that redate the values received while the clock jump `step`
+/// was unconfirmed. Those values were dated with the previous clock offset.
 pub(super) fn after_clock_step(
     state: &State,
     context: &Context<'_>,
@@ -115,8 +117,8 @@ pub(super) fn decide_reattribute(
     Decision { events, effects, reply: Reply::Done, audit }
 }
 
-/// Returns the version left with the previous owner: marked as entered in error, with the value
-/// removed.
+/// Returns the version of a moved observation that remains with its previous owner: marked as
+/// entered in error, with the value removed.
 fn to_withdrawn(observation: &Observation) -> Observation {
     Observation {
         id: observation.id.clone(),

@@ -326,8 +326,8 @@ impl<'a> Differences<'a> {
         if intent == Intent::Superseded && differs(self.given) && differs(self.sex) {
             return Some(Contradiction::Demographics);
         }
-        // An alias that the record never had is not a correction; it means that the number was
-        // reused.
+        // An alias for an unidentified patient, sent without the record's birth date, is not a
+        // correction. It means that the patient number was reused for another person.
         let is_new_alias = input.is_unidentified && self.birth != Agreement::Same;
         match intent.may_correct() && !is_new_alias {
             true => self.replaces_person(),
@@ -351,7 +351,8 @@ impl<'a> Differences<'a> {
         if self.may_be_twin() && weight(self.given) > 0 {
             return Some(Contradiction::Name);
         }
-        // Without a comparable given name, nothing outweighs a different sex.
+        // A different sex is tolerated only if the name agrees or, when one side has no name, if
+        // the birth date agrees.
         let is_named = !self.input.names.is_empty() && !self.record.names.is_empty();
         let is_doubtful = is_named || !agrees(self.birth);
         if differs(self.sex) && is_doubtful && !agrees(self.given) && !self.is_name_on_record {

@@ -224,7 +224,8 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// Returns the strongest link. `reused` has one entry for each identifier of the input.
+    /// Returns the shared identifier that links the input to the record most strongly. `reused`
+    /// specifies, for each identifier of the input, whether different people have it.
     pub(super) fn strongest(
         input: &[PatientIdentifier],
         primary: usize,
@@ -260,7 +261,7 @@ impl Link {
         (is_specific && self.is_exact, self.is_primary, is_specific)
     }
 
-    /// Returns the demographic support required for a match through this link.
+    /// Returns how well the demographics must agree for a match through this identifier.
     pub(super) const fn support_required(&self, is_record_described: bool) -> Support {
         if self.is_shared && !self.kind.is_record_number() || self.is_placeholder {
             return Support::Confirms;

@@ -50,8 +50,8 @@ pub(super) fn record_report(
             None => record_movement(draft, &encounter, movement)?,
             Some((owner, encounter)) => {
                 if draft.events().is_empty() {
-                    // The `Notice` sent below takes its id from an event (ONCE-1), so emit an event
-                    // that changes nothing.
+                    // An outgoing `Notice` gets its deduplication id from an event's sequence
+                    // number (ONCE-1), so emit a no-op event for the notice sent below.
                     let (patch, stated_at) = (DemographicsPatch::default(), report.stated_at);
                     draft.emit(Event::DemographicsStated { registration, patch, stated_at });
                 }

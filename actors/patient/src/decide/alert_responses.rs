@@ -1,5 +1,5 @@
 //! User responses to an open alert: acknowledging it, resolving it, muting it for a period, or
-//! escalating it immediately. The first response counts towards the ward's alert load.
+//! escalating it immediately. The first response counts in the ward's daily alert statistics.
 
 use actors_core::{Effect, LoadCount};
 use schema_types::Decimal;
@@ -58,7 +58,8 @@ fn open_alert(draft: &PendingDecision<'_>, id: &AlertId) -> DecideResult<Alert> 
         .ok_or(CommandError::invalid(ErrorCode::PatientAlert, "there is no such open alert"))
 }
 
-/// Counts the first response to an alert towards its ward's alert load, if the response is in time.
+/// Counts an alert as answered in its ward's statistics, if this is the first response and it is in
+/// time.
 fn count_response(draft: &mut PendingDecision<'_>, alert: &Alert) {
     let waited = draft.context.now.micros_since(alert.raised_at);
     if alert.answered_at.is_none() && waited <= TIMELY_RESPONSE_MICROS {
@@ -117,7 +118,7 @@ fn latest_trigger_value(draft: &PendingDecision<'_>, alert: &Alert) -> Decimal {
     newest.unwrap_or(alert.trigger)
 }
 
-/// Mutes an alert, so that no calls are placed before `until`. Muting a muted alert changes the end
+/// Mutes an alert, so that no one is paged before `until`. Muting a muted alert changes the end
 /// time.
 fn decide_mute(
     draft: &mut PendingDecision<'_>,

@@ -1,7 +1,7 @@
 //! The alert lifecycle. At most one alert is open per condition (PAT-2), and further triggers are
 //! always counted on it. Consecutive normal results resolve an alert, and it escalates if no one
-//! responds. A retired record raises no alerts (PAT-7). User actions on alerts are handled in a
-//! separate module.
+//! responds. A retired record (one merged into another) raises no alerts (PAT-7). User actions on
+//! alerts are handled in a separate module.
 
 use actors_core::{Effect, LoadCount};
 use schema_types::Decimal;
@@ -40,8 +40,8 @@ pub(super) enum ResultRecency {
     /// Dated in the future. It raises an alert marked as future-dated, and counts towards resolving
     /// only such an alert.
     Future,
-    /// There is no new observation, but the set of applicable values changed. It can raise or
-    /// resolve an alert, but is not counted as a trigger.
+    /// There is no new observation, but the set of applicable values changed, for example through a
+    /// merge. It can raise or resolve an alert, but is not counted as a trigger.
     Reinterpreted,
 }
 
@@ -66,8 +66,8 @@ pub(super) fn evaluate_alert(
         },
         (Some(alert), Some(severity)) => {
             if alert.future_dated && standing != ResultRecency::Future {
-                // A current trigger must not be hidden behind an alert that is marked as
-                // future-dated.
+                // The open alert was raised by a future-dated value. Replace it, so that it does
+                // not mask this result, which is not future-dated.
                 end(draft, &finding.condition);
                 raise(draft, finding, severity, standing);
             } else {
@@ -135,8 +135,8 @@ fn raise(
     draft.emit(Event::AlertRaised { alert });
 }
 
-/// Applies a further trigger to an open alert. A less severe trigger lowers the severity only after
-/// a normal result.
+/// Applies another abnormal result to an open alert. A milder result lowers the alert's severity
+/// only if a normal result preceded it.
 fn apply_further_trigger(
     draft: &mut PendingDecision<'_>,
     alert: &Alert,

@@ -1,4 +1,5 @@
-//! Applies one record's part of a correction, and rejects resends of removed items (PAT-15).
+//! Applies a correction of misfiled data to one patient record, and rejects resends of the data
+//! that it removed (PAT-15).
 
 use actors_core::{Effect, IndexEntry, RecordFormat};
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue, ResultDetails};
@@ -81,8 +82,8 @@ fn check(draft: &PendingDecision<'_>, command: &CorrectionCommand) -> DecideResu
     Ok(())
 }
 
-/// Builds the withdrawal of an observation. It retains the code, which identifies the alert of a
-/// flagged result.
+/// Builds the withdrawal of an observation. It retains the code, because the alert for a result
+/// that its sender flagged as critical is looked up by code.
 fn withdrawal(observation: Observation) -> Observation {
     Observation {
         value: ObservationValue::Absent(MISFILED.to_owned()),
@@ -127,8 +128,9 @@ fn record(
     scores::reinterpret(draft);
 }
 
-/// Rejects a command that would restore a removed item. A device batch has no sender to receive a
-/// rejection, so its removed values are dropped as duplicates.
+/// Rejects a command that would restore data removed by a correction. A batch forwarded by a device
+/// entity has no caller to receive a rejection, so the removed values are filtered out of it
+/// instead.
 pub(super) fn reject_removed_items(
     draft: &PendingDecision<'_>,
     command: &mut Command,

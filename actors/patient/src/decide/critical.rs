@@ -102,9 +102,9 @@ fn raise_again(draft: &mut PendingDecision<'_>, measure: Measure) {
     }
 }
 
-/// Resolves a measure's alert if no critical value remains that is at least as recent as its
-/// trigger. The triggering observation counts regardless of its time, because values with equal
-/// times are shifted to keep them distinct.
+/// Resolves a measure's alert unless a critical value remains from the time of the alert or later.
+/// The observation that triggered the alert is also matched by id, because its time may have been
+/// shifted to keep it distinct from another value's.
 pub(super) fn resolve_if_unfounded(draft: &mut PendingDecision<'_>, measure: Measure) {
     let condition = AlertCondition::CriticalValue(measure);
     let Some(alert) = draft.alerts().get(&condition) else { return };

@@ -73,8 +73,8 @@ pub(super) fn on_silence(
 }
 
 /// Forwards a device's inactivity to the surviving record, because a retired record raises no
-/// alerts (PAT-7). The emitted event changes nothing; it exists because the forwarded `Notice`
-/// takes its id from an event (ONCE-1).
+/// alerts (PAT-7). The emitted event changes nothing; it exists because the forwarded `Notice` gets
+/// its deduplication id from an event's sequence number (ONCE-1).
 fn forward_silence(
     draft: &mut PendingDecision<'_>,
     device: &EntityId,
@@ -88,9 +88,9 @@ fn forward_silence(
     draft.send(&into, Notice::Patient(notice));
 }
 
-/// Updates device inactivity alerts after a merge or unmerge. A newly retired record forwards its
-/// alerts, and a survivor resolves the alerts of devices that a merged record no longer
-/// contributes.
+/// Updates device inactivity alerts after a merge or unmerge. A record that was just merged into
+/// another forwards its alerts to that survivor. A survivor resolves the alerts for devices that no
+/// longer belong to any of its merged records.
 fn follow_merges(draft: &mut PendingDecision<'_>) {
     let mut silences = Vec::new();
     for alert in draft.alerts().values() {

@@ -72,7 +72,8 @@ pub(super) fn retain_former_values(
         && !Traits::from(&person(record)).is_unidentified();
     let details = &mut patch.details;
     if is_alias {
-        // A system that still sends the alias must not undo the patient's identification.
+        // Once an unidentified patient has a real name, a system that still sends the temporary
+        // alias must not overwrite that name.
         if let FieldUpdate::Set(name) = std::mem::take(&mut patch.name) {
             details.other_names.push(name);
         }

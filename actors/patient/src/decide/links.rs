@@ -1,7 +1,8 @@
-//! Merged records. The survivor sees a retired record's values as its own, but stores them only
-//! under the link, so that an unmerge leaves no trace (PAT-8). Merges never form a cycle (PAT-10):
-//! nothing can be merged into a retired record, and both records resolve two opposing merges in the
-//! same way.
+//! Patient merges. A merge retires one record into another, the survivor. The retired record sends
+//! ("contributes") copies of its measured values, and the survivor scores them like its own. The
+//! copies are stored in the survivor's `Link` entry for that record, so an unmerge removes all of
+//! them (PAT-8). Merges never form a cycle (PAT-10): nothing can be merged into a retired record,
+//! and if two records are merged into each other, both keep the same one of the two merges.
 
 use actors_core::Notice;
 use schema_types::Decimal;
@@ -75,16 +76,16 @@ fn separate(draft: &mut PendingDecision<'_>, other: &EntityId, at: Timestamp) {
     draft.send(other, Notice::Patient(PatientNotice::Separated { from, at }));
 }
 
-/// Notifies another record that no link exists. The emitted event changes nothing in this record.
-/// It is needed because a `Notice` takes its id from an event, and a `Notice` without its own event
-/// could be mistaken for an earlier one (ONCE-1).
+/// Notifies another record that it is not merged with this one. The emitted event is a no-op. It is
+/// needed because a `Notice` gets its deduplication id from an event's sequence number, and could
+/// otherwise be mistaken for an earlier notice (ONCE-1).
 pub(super) fn reject_link(draft: &mut PendingDecision<'_>, other: &EntityId, at: Timestamp) {
     draft.emit(Event::LinkRemoved { other: other.clone(), at });
     separate(draft, other, at);
 }
 
-/// Removes a survivor's link and everything contributed through it, both here and in the record
-/// that this one is merged into.
+/// Unmerges `other` from this record and removes the values that it contributed. If this record is
+/// itself merged into a third record, the values are withdrawn there too.
 fn drop_link(draft: &mut PendingDecision<'_>, other: &EntityId, at: Timestamp) {
     let contributed: Values = draft.links().get(other).map(link_values).unwrap_or_default();
     draft.emit(Event::LinkRemoved { other: other.clone(), at });
@@ -143,8 +144,8 @@ pub(super) fn on_retired(
     draft.emit(Event::LinkAdded { other, role: LinkRole::Retired, at, provenance });
     let values = own_and_merged_values(draft);
     if values.is_empty() {
-        // Send a contribution even without values, so that a survivor with no such link replies
-        // with a separation notice.
+        // Send a `Contribution` even if it is empty. If the survivor has undone the merge in the
+        // meantime, it then replies that the records are separate.
         let from = this.clone();
         let notice = PatientNotice::Contribution { from, values: Vec::new() };
         draft.send(into, Notice::Patient(notice));
@@ -152,7 +153,7 @@ pub(super) fn on_retired(
     contribute(draft, into, values);
 }
 
-/// Handles the notice that the link was removed, from either side.
+/// Handles the notice of an unmerge, whether this record was the survivor or the retired record.
 pub(super) fn on_separated(draft: &mut PendingDecision<'_>, from: &EntityId, at: Timestamp) {
     let retired_at = match draft.merged_into() {
         Some((into, since)) if into == from => Some(*since),
@@ -294,7 +295,7 @@ fn own_and_merged_values(draft: &PendingDecision<'_>) -> Values {
     own.chain(joined).collect()
 }
 
-/// Returns the values that a link contributes, excluding withdrawn values.
+/// Returns the values copied from one merged record, excluding withdrawn values.
 fn link_values(link: &Link) -> Values {
     let all = link
         .contributions
@@ -310,8 +311,9 @@ fn with_source_prefix(from: &EntityId, mut value: MeasuredValue) -> MeasuredValu
     value
 }
 
-/// Returns whether a contributed value is accepted: it has not passed through this record before,
-/// and is within the link depth limit.
+/// Returns whether to accept a value from a merged record. The value's id lists the records that it
+/// has passed through. The list must not include this record, which would be a cycle, or exceed
+/// `LINK_DEPTH_MAX`.
 fn is_contribution_allowed(this: &EntityId, observation: &ObservationId) -> bool {
     let here = format!("{:016x}", this.hash());
     let mut steps = observation.as_str().split('/');

@@ -1,7 +1,8 @@
-//! Encounters, devices and plans of merged records. The survivor stores those of a retired record
-//! only under the link, so that an unmerge leaves no trace (PAT-8). Each remains owned by the
-//! record that first received it, and updates sent to the survivor are forwarded to that record.
-//! Values are handled in [`super::links`].
+//! Encounters, device associations and monitoring plans of merged records. The surviving record
+//! stores its copies of them in the `Link` entry for the retired record, apart from its own data,
+//! so an unmerge removes all copies (PAT-8). The record that first received the data still owns it,
+//! and updates sent to the survivor are forwarded to that record. Measured values are handled in
+//! [`super::links`].
 
 use std::collections::BTreeMap;
 
@@ -18,8 +19,8 @@ use crate::limits::PARTS_ENCOUNTERS_MAX;
 
 type EncounterEvents = Vec<(EncounterId, Vec<Movement>)>;
 
-/// The data that a retired record contributes in addition to its values. Devices and plans are
-/// included only if they changed.
+/// The encounters, device associations and monitoring plans that a retired record sends to its
+/// survivor. Devices and plans are included only if they changed.
 #[derive(Default)]
 pub(super) struct Parts {
     pub(super) stays: EncounterEvents,

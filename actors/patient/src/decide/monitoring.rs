@@ -99,8 +99,9 @@ fn missing_since(draft: &PendingDecision<'_>, due: Timestamp) -> Vec<AlertInput>
     missing
 }
 
-/// Counts the results of a kind with an effective time at or after `since`. For a result expected
-/// by code, only the latest time is stored, so one such result satisfies any required count.
+/// Counts the results of a kind with an effective time at or after `since`. If the plan names the
+/// result by a code instead of a built-in measure, only the latest time is stored, so one such
+/// result satisfies any required count.
 fn count_results_since(draft: &PendingDecision<'_>, what: &ResultKind, since: Timestamp) -> usize {
     match what {
         ResultKind::Measure(measure) => {

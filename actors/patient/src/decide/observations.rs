@@ -160,7 +160,8 @@ pub(super) fn on_device_observations(
     let mut observations: Vec<Observation> = observations.into_iter().map(named).collect();
     let mut withdrawn = Vec::new();
     for observation in &mut observations {
-        // A batch that is resent after its values were moved to this record is a duplicate.
+        // An observation that was moved to this record has a derived id. Use that id for a resend,
+        // so that the resend is detected as a duplicate.
         let moved = moved_observation_id(&observation.id, draft.context.entity);
         if draft.stored_value(&moved).is_some() {
             observation.id = moved;
@@ -302,13 +303,15 @@ fn is_outdated_report(known: &MeasuredValue, observation: &Observation) -> bool 
     stated_at != Timestamp::default() && stated_at < known.stated_at()
 }
 
-/// Returns whether reporting a stored value again with this status adds nothing.
+/// Returns whether a resend with this status leaves the stored status unchanged. The status changes
+/// only when a preliminary value is reported as no longer preliminary.
 fn is_status_redundant(known: &MeasuredValue, status: ObservationStatus) -> bool {
     status == ObservationStatus::Preliminary
         || known.statement.status != ObservationStatus::Preliminary
 }
 
-/// Withdraws an observation for which only the value is stored.
+/// Withdraws an observation by id. The state has only its measured value, so the rest of the
+/// withdrawal is reconstructed from the measure.
 pub(super) fn withdraw(draft: &mut PendingDecision<'_>, batch: &mut Batch, id: &ObservationId) {
     let Some((measure, value)) = draft.stored_value(id) else { return };
     let code = measure.loinc().map_or_else(Code::default, |code| Code {

@@ -35,8 +35,8 @@ pub(super) struct PendingDecision<'a> {
     pub(super) context: &'a Context<'a>,
     /// The record format version that may be written (UPG-1).
     pub(super) form: RecordFormat,
-    /// The parts of the state changed so far. Parts are copied on write and must be read through
-    /// the accessors.
+    /// Copies of the state fields changed so far. Fields are copied on first write, so they must be
+    /// read through the accessors, which fall back to `base`.
     work: State,
     copied: CopiedParts,
     measures: Vec<(Measure, SeriesChange)>,
@@ -47,7 +47,7 @@ pub(super) struct PendingDecision<'a> {
     changes: Changes,
 }
 
-/// Which parts of the state have been copied, and so override the base state.
+/// Which state fields have been copied into `work`, and so override those in `base`.
 #[derive(Debug, Clone, Copy, Default)]
 struct CopiedParts {
     demographics: bool,
@@ -154,7 +154,7 @@ impl<'a> PendingDecision<'a> {
         self.events.push(event);
     }
 
-    /// Copies the parts of the state that the event is about to change.
+    /// Copies the state fields that the event is about to change into `work`.
     fn touch(&mut self, event: &Event) {
         match event {
             Event::MovementRecorded { encounter, .. } => self.touch_encounter(encounter),
@@ -445,7 +445,7 @@ impl<'a> PendingDecision<'a> {
         }
     }
 
-    /// Counts an alert towards the alert load of the ward where it was raised.
+    /// Increments a daily alert counter of the ward where the alert was raised.
     pub(super) fn count(&mut self, alert: &Alert, count: LoadCount) {
         let Some(place) = alert.raised_in.as_ref().filter(|place| !place.ward.is_empty()) else {
             return;

@@ -40,8 +40,8 @@ pub(super) fn record_demographics(
     Ok(changes_age)
 }
 
-/// Reduces a patch to what a result may add to a registered patient: the fields that the record
-/// lacks. A result never renames its patient.
+/// Keeps only the patch's identifiers and the fields that the record lacks, so that a report never
+/// overwrites demographics.
 pub(super) fn additions(known: &Demographics, patch: DemographicsPatch) -> DemographicsPatch {
     fn unless<T, K>(known: &Stated<K>, update: FieldUpdate<T>) -> FieldUpdate<T> {
         if known.value.is_none() { update } else { FieldUpdate::Keep }
@@ -64,8 +64,8 @@ pub(super) fn additions(known: &Demographics, patch: DemographicsPatch) -> Demog
     }
 }
 
-/// Checks the patient described by a document. If the record has no name or birth date, it takes
-/// those of the document, so that the next document can be compared with them.
+/// Checks a document's patient demographics against the record. If the record lacks a name or birth
+/// date, it adopts the document's, so that the next document can be compared with them.
 ///
 /// Returns whether the birth date changed.
 pub(super) fn apply_document_subject(

@@ -19,7 +19,7 @@ use crate::event::Event;
 use crate::evolve::evolve;
 use crate::state::State;
 
-/// The administrative parts of a patient's record after a report.
+/// A patient's demographics, encounters, security labels and consents after a report.
 #[derive(Debug)]
 pub struct ReportPreview {
     /// The patient's demographics.

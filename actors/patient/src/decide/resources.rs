@@ -67,8 +67,8 @@ pub(super) fn decide_store_resources(
     Ok(plan.versions)
 }
 
-/// Returns the current resources, plus any versions from non-FHIR interfaces that the writes
-/// replace.
+/// Returns the resource metadata that the writes are checked against: that in the state, plus an
+/// entry for each replaced version that was derived from non-FHIR input and so is not in the state.
 fn current<'a>(
     draft: &mut PendingDecision<'a>,
     writes: &[ResourceWrite],

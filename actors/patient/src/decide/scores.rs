@@ -1,5 +1,6 @@
-//! Recomputes scores when their inputs change, at the latest input and at each late input. After
-//! every command, each current result equals its model's output for the stored values (PAT-5).
+//! Recomputes scores when their inputs change, as of the latest value and as of each value that
+//! arrived out of order. After every command, each current result equals its model's output for the
+//! stored values (PAT-5).
 
 use actors_risk::{Evaluation, Person};
 use schema_types::measure::Measure;
@@ -24,14 +25,14 @@ enum Cause {
     Reinterpreted,
 }
 
-/// The changes to model inputs: the affected measures, and the times of new values on each
-/// timeline.
+/// The changes to model inputs: the affected measures, and the times of new values (present and
+/// future-dated values separately).
 #[derive(Debug, Default)]
 pub(super) struct ChangedInputs {
     measures: Vec<Measure>,
     present: Vec<(Measure, Timestamp)>,
     future: Vec<Measure>,
-    /// Whether any value was removed, in which case the fold may have dropped the result of any
+    /// Whether any value was removed, in which case `evolve` may have dropped the result of any
     /// model.
     has_lost: bool,
 }
@@ -80,7 +81,7 @@ fn reads_any(model: ScoreModel, measures: &[Measure]) -> bool {
     measures.iter().any(|measure| reads.contains(measure))
 }
 
-/// Recomputes every model at its latest input.
+/// Recomputes every model as of the time of its latest input value.
 pub(super) fn reinterpret(draft: &mut PendingDecision<'_>) {
     let mut run = Run::of(draft);
     for model in ScoreModel::ALL {
@@ -90,8 +91,8 @@ pub(super) fn reinterpret(draft: &mut PendingDecision<'_>) {
     apply_score_output(draft, found);
 }
 
-/// Recomputes the models that read a changed measure, each at its latest input and at up to
-/// `late_max` late inputs.
+/// Recomputes the models that read a changed measure, each as of its latest input value and as of
+/// up to `late_max` values that arrived out of order.
 pub(super) fn rescore(draft: &mut PendingDecision<'_>, touched: &ChangedInputs, late_max: usize) {
     let mut models = ScoreModel::ALL.iter().copied().filter(|model| touched.touches(*model));
     // Return early if possible: looking up values is most of the cost, and many measures are not
@@ -178,8 +179,8 @@ impl<'a> Run<'a> {
         self.person.1
     }
 
-    /// Evaluates a model at late inputs. These results are older than the previously current result
-    /// and never replace it.
+    /// Evaluates a model as of each value that arrived out of order. These results are older than
+    /// the previously current result and never replace it.
     fn evaluate_late(&mut self, model: ScoreModel, touched: &ChangedInputs, late_max: usize) {
         let Some(newest) = self.newest.trigger(model) else { return };
         let mut late = touched.instants_before(model, newest);
@@ -253,7 +254,7 @@ impl ScoringOutput {
         if is_known {
             return;
         }
-        // The fold drops results that may depend on removed values, so a recomputed result may
+        // `evolve` drops results that may depend on removed values, so a recomputed result may
         // equal the one from before this command. Such a result must not update the alert.
         let is_news = draft.base.scores.get(&result.model) != Some(&result);
         self.push_result(result);

@@ -1,6 +1,6 @@
-//! Folds merge events. A retired record's contributions are stored under its link and removed with
-//! it, so that an unmerge leaves no trace (PAT-8). Of two copies of a value, the later arrival
-//! wins.
+//! Folds merge events. The survivor stores the data copied from a retired record in its `Link`
+//! entry for that record, so an unmerge removes all of that data (PAT-8). Of two copies of a value,
+//! the later arrival wins.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! The histories of recognised measures: ordered, with one entry per observation, and bounded on
-//! each timeline (PAT-3). Values dropped from a history remain in the journal.
+//! The histories of recognised measures: ordered, with one entry per observation, and bounded
+//! separately for present and future-dated values (PAT-3). Values dropped from a history remain in
+//! the journal.
 
 use schema_types::clinical::{FactOrigin, Observation, ObservationStatus};
 use schema_types::history::Series;
@@ -32,8 +33,8 @@ pub(super) fn evolve_observation_recorded(
             if index.has_future_dated() {
                 enforce_history_limits(series, |gone| index.forget(gone));
             } else if let Some(newest) = series.back() {
-                // A record's own series never contains withdrawn values, so all values here are of
-                // one kind.
+                // No value is future-dated, and a record's own series never contains withdrawn
+                // values, so one limit applies to the entire series.
                 for _ in 0..surplus(&*series, newest, series.len()) {
                     series.pop_front().iter().for_each(|gone| index.forget(gone));
                 }

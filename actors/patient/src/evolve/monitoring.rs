@@ -1,5 +1,5 @@
 //! Folds home monitoring plans: each resource's plan, its start time, and the latest time of each
-//! result that is expected by code. Values of recognised measures are looked up in their histories
+//! result that a plan names by code. Values of recognised measures are looked up in their histories
 //! instead.
 
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
-//! Maintains the current (latest) result of each model. Present results take precedence over
-//! future-dated results (PAT-4). A result is dropped when one of its inputs is removed, so that no
-//! result depends on a withdrawn value (PAT-5). A result's inputs are determined by recomputing it
-//! from the stored values.
+//! Maintains the current (latest) result of each model. Results from future-dated values never
+//! displace results from other ("present") values (PAT-4). A result is dropped when one of its
+//! inputs is removed, so that no result depends on a withdrawn value (PAT-5). A result's inputs are
+//! determined by recomputing it from the stored values.
 
 use std::collections::BTreeMap;
 
@@ -74,8 +74,8 @@ impl<'a> ScoreBasis<'a> {
     }
 
     /// Returns the models whose results the event invalidates: results that used a removed value,
-    /// or that have the same time as one. The time matters because a model's latest input may be a
-    /// value that it did not use.
+    /// or that have the same time as one. The time matters because a result is dated by the latest
+    /// value of any measure that its model reads, even if that value was not scored.
     pub(crate) fn invalidated_by(&self, event: &Event) -> Vec<ScoreModel> {
         if self.scores.is_empty() {
             return Vec::new();

@@ -217,7 +217,7 @@ impl Part {
         Self { name, points: Some(points), shown: shown.join(", "), missing }
     }
 
-    /// Creates a part that scores its most severe finding.
+    /// Creates a component with the points of its most severe finding.
     pub(super) fn worst(name: &'static str, findings: impl Into<Vec<Finding>>) -> Self {
         let findings = findings.into();
         let points = findings.iter().map(|found| found.points).fold(Points::NONE, Points::worst);
@@ -229,14 +229,14 @@ impl Part {
         Self::of(name, vec![finding], points)
     }
 
-    /// Creates a part that scores the sum of its findings, capped at `points_max`.
+    /// Creates a component with the summed points of its findings, capped at `points_max`.
     pub(super) fn sum(name: &'static str, findings: Vec<Finding>, points_max: i32) -> Self {
         let sum = findings.iter().map(|found| found.points).fold(Points::NONE, Points::plus);
         let points = Points { low: sum.low.min(points_max), high: sum.high.min(points_max) };
         Self::of(name, findings, points)
     }
 
-    /// Creates a part for a value that is a term in a formula.
+    /// Creates a component without points of its own, for a value that is a term in a formula.
     pub(super) fn term(name: &'static str, value: Result<String, MissingInput>) -> Self {
         let (shown, missing) = match value {
             Ok(shown) => (shown, Vec::new()),

@@ -76,7 +76,7 @@ const fn band(from: i32, word: &'static str, meaning: &'static str) -> BedsideBa
 
 /// The maximum of MELD and MELD-Na. The MELD 3.0 publication sets no maximum.
 const POINTS_MAX: Decimal = Decimal::from_parts(40, 0, 0, false, 0);
-/// Sodium is not added to a MELD score at or below this value.
+/// MELD-Na applies no sodium adjustment to a MELD score at or below this value.
 const WITHOUT_SODIUM_MAX: Decimal = Decimal::from_parts(11, 0, 0, false, 0);
 const SODIUM_MAX: Decimal = Decimal::from_parts(137, 0, 0, false, 0);
 

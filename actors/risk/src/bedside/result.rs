@@ -1,4 +1,5 @@
-//! The result of a score in API form: the points as a range, parts, bands and missing inputs.
+//! The result of a score as returned by the API: the range of points, the components (`parts`), the
+//! risk bands and the missing inputs.
 
 use serde::Serialize;
 

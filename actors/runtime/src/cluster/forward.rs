@@ -17,7 +17,7 @@ use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
 use crate::limits::RETRY_AFTER_MS;
 
-/// A command that was returned for a retry.
+/// A command that a local attempt handed back, so that it can be retried on the shard's owner.
 struct RetryCommand<E: HostedEntity> {
     pending: Box<PendingCommand<E>>,
     /// Whether the outcome of the last attempt is unknown.
@@ -209,8 +209,8 @@ impl Node {
         }
     }
 
-    /// Stores a record locally or on the shard owner, retrying until there is a response or the
-    /// deadline passes.
+    /// Commits an audit record and its rows locally or on the shard owner, retrying until there is
+    /// a response or the deadline passes.
     ///
     /// # Errors
     /// Fails under the same conditions as [`Node::submit_anywhere`].

@@ -43,7 +43,7 @@ use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
 use crate::limits::{GROUP_BYTES_MAX, GROUP_MEMBERS_MAX, GROUP_PREPARE_MS_MAX};
 
-/// A hold on another node: the entity hash that locates its owner, and the name of the hold.
+/// A lock on a remote member: the entity hash that locates its owner, and the hold's unique name.
 type RemoteHold = (u64, String);
 
 /// A callback that delivers the commit result to the caller waiting on a member.

@@ -3,8 +3,8 @@
 //!
 //! Each claim stores its shard's hash range. When a shard is split, the upper half is claimed after
 //! the lower half, so losing the shard plan between the two claims leaves a range unclaimed. That
-//! range is reassigned to the preceding shard, which still has the range's data that is keyed by
-//! shard rather than by hash.
+//! range is reassigned to the preceding shard, which still has the range's timers, because timers
+//! are keyed by shard.
 
 use std::collections::BTreeMap;
 
@@ -88,8 +88,8 @@ impl Node {
         Layout::read(&*self.core.store.begin().await?, self.shard_count).await
     }
 
-    /// Reads the layout in order to rebuild the shard plan, and moves data keyed by shard to the
-    /// correct shard. No node may have a shard of the store open.
+    /// Reads the layout in order to rebuild the shard plan, and moves each timer to the shard that
+    /// now covers its entity. No node may have a shard of the store open.
     ///
     /// # Errors
     /// Fails under the same conditions as [`Layout::read`], or with [`SubmitError`] if the store is

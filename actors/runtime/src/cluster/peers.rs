@@ -39,7 +39,8 @@ pub trait Forward: Send + Sync + 'static {
         deadline_ms: u64,
     ) -> BoxFuture<'_, Result<Vec<u8>, ForwardError>>;
 
-    /// Returns the shard that contains `hash` according to the plan, whichever node serves it.
+    /// Returns the shard that contains `hash` according to the cluster's shard plan, whichever node
+    /// serves it.
     fn shard_at(&self, hash: u64) -> Option<ShardId>;
 }
 

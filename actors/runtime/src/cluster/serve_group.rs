@@ -1,4 +1,5 @@
-//! Handles prepare, settle and commit calls on a node that holds members of other nodes' groups.
+//! Handles the prepare, settle and commit calls of atomic groups that other nodes coordinate. A
+//! local member entity stays locked ("held") from prepare until settle.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! The shard lifecycle: opens a shard that the plan assigns to this node, closes a shard that the
-//! plan removes, and immediately stops serving a shard that another owner has claimed (OWN-1).
+//! The shard lifecycle: opens a shard that the cluster's shard plan assigns to this node, closes a
+//! shard that the plan removes, and immediately stops serving a shard that another owner has
+//! claimed (OWN-1).
 
 use std::sync::Arc;
 
@@ -131,8 +132,8 @@ impl Node {
         let patients = self.evict_range::<Patient>(range, grace_ms).await;
         let devices = self.evict_range::<Device>(range, grace_ms).await;
         let facilities = self.evict_range::<Facility>(range, grace_ms).await;
-        // Closing waits for the shard's last batch, which also completes the work that is not part
-        // of any entity's state.
+        // Closing waits for the shard's last batch. This also covers writes that bypass the entity
+        // actors, such as standalone audit records.
         let is_open = self.core.committer.close(shard).await;
         self.core.marks.close(shard);
         self.core.served.remove(shard);
@@ -161,8 +162,8 @@ impl Node {
             waited_ms += CLOSE_PAUSE_MS;
         }
         for slot in &left {
-            // Fail the pending units, because they were decided on state that this node no longer
-            // owns.
+            // Fail the entity's uncommitted commands, because they were decided on state that this
+            // node no longer owns.
             slot.residency.abandon();
             registry.remove_any(slot);
             self.entities.stop(slot);

@@ -40,8 +40,8 @@ pub(crate) struct AuditLogs {
     keys: Arc<HeadKeys>,
 }
 
-/// The leaves appended by one batch. They are adopted if the batch becomes durable and discarded if
-/// it fails.
+/// The leaves appended by one batch. They are kept if the batch becomes durable and discarded if it
+/// fails.
 pub(crate) struct AuditBatch {
     touched: BTreeMap<u16, ShardLog>,
     /// The index of the first leaf that this batch appends to each shard's log.

@@ -5,7 +5,7 @@
 //! A few transactions are in flight at a time, in one commit lane of the store. If one fails, all
 //! later ones also fail, so the leaf numbering has no gaps. The batch size adapts to the disk and
 //! the load without a timer. A failed transaction also discards all later units that were decided
-//! on the same speculative state.
+//! on the same speculative state (an actor's in-memory state, which includes uncommitted events).
 
 mod batch_time;
 mod completion;
@@ -98,14 +98,15 @@ struct Pipeline {
     /// For each batch in flight, oldest first, whether each key that a precondition may check will
     /// have a value after that batch.
     written: VecDeque<Presence>,
-    /// The key families in which one unit's preconditions may check rows that other units write.
+    /// The timer and outbox key ranges. Writes to them are tracked, because the precondition of a
+    /// later command may check such a row before the write is durable.
     followed: [KeyRange; 2],
     /// The lane generation, incremented after a failure. Transactions of an older generation cannot
     /// commit.
     generation: u64,
     /// Whether a transaction has failed, possibly with an unknown result. Once all batches in
-    /// flight have completed, the logs must be reloaded. Otherwise the next batch could reuse that
-    /// transaction's leaf indices (AUD-2).
+    /// flight have completed, the audit logs must be reloaded. Otherwise the next batch could reuse
+    /// that transaction's leaf indices (AUD-2).
     in_doubt: bool,
     /// Whether the next batch must wait until no batch is in flight.
     waits_for_all: bool,
@@ -439,8 +440,8 @@ struct Batch {
     counted: Vec<(ShardId, bool)>,
     /// Whether each precondition key has a value, updated as units are added to the batch.
     present: Presence,
-    /// The guards (`Guard`) that no longer match the store. The atomic groups that rely on them are
-    /// not committed.
+    /// The shard ownership checks (`Guard`) that failed. The cross-node atomic groups that rely on
+    /// them are not committed.
     stale: Vec<Guard>,
 }
 

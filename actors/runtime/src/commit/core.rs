@@ -37,14 +37,14 @@ pub(crate) struct Core {
     pub(crate) lifecycle: Arc<Lifecycle>,
     /// The shards that this node serves.
     pub(crate) served: Arc<ServedShards>,
-    /// The fencing marks of the served shards. An atomic group with a member in one of these shards
-    /// commits only if the stored mark still matches.
+    /// The fencing tokens ("marks") of the served shards. An atomic group with a member in one of
+    /// these shards commits only if the stored mark still matches.
     pub(crate) marks: Marks,
     pub(crate) admission: Arc<Admission>,
     pub(crate) committer: CommitterHandle,
     /// Messages whose originating transaction is durable.
     pub(crate) outbox: OutboxQueue,
-    /// The generation of the rows that are indexed by time.
+    /// The current generation of the time index (see `rows/time_index/generation.rs`).
     pub(crate) generation: Generation,
     pub(crate) barrier: FormBarrier,
 }
@@ -166,9 +166,9 @@ impl Core {
         Ok(PreparedAudit { touched: indexed, ..prepared })
     }
 
-    /// Renews a shard's fencing mark, retrying until no group that relies on the `given` mark can
-    /// commit. Without a `given` mark, all existing holds are invalidated. Returns `false` if the
-    /// node shuts down first.
+    /// Fences off pending atomic groups by replacing a shard's fencing token. Retries until no
+    /// group prepared under the token `given` can commit or, if that is `None`, no group prepared
+    /// so far. Returns `false` if the node shuts down first.
     pub(crate) async fn stop_waiting(&self, shard: ShardId, given: Option<&Bytes>) -> bool {
         loop {
             match self.marks.renew(&self.store, shard, given).await {

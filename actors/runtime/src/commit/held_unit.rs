@@ -1,4 +1,4 @@
-//! The wire representation of a remote member's contribution to a group commit.
+//! The wire format for the writes of an atomic group member that another node will commit.
 
 use actors_store::Mutation;
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use crate::commit::marks::Guard;
 use crate::commit::unit::{Precondition, PreparedAudit, Unit};
 use crate::error::SubmitError;
 
-/// A unit decided by the owner of its entity, to be committed by another node.
+/// One command's writes, decided on the node that owns the entity, to be committed by another node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HeldUnit {
     pub(crate) entity: EntityId,
@@ -18,7 +18,8 @@ pub(crate) struct HeldUnit {
     mutations: Vec<Mutation>,
     preconditions: Vec<Precondition>,
     shard: u16,
-    /// The values that the shard's rows must contain for the unit to commit. See [`Guard`].
+    /// The owner and fencing token that must still be stored for the entity's shard when the writes
+    /// commit. See [`Guard`].
     owner_row: Bytes,
     mark: Bytes,
 }

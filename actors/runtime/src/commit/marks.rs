@@ -1,5 +1,5 @@
-//! Fencing marks: tokens that let an owner prevent a group from committing after it has stopped
-//! waiting for that group.
+//! Fencing marks: tokens that let a shard's owner prevent another node's atomic group from
+//! committing after the owner has stopped waiting and unlocked the group's members.
 //!
 //! Every shard has a mark in the store. It is replaced on every claim and whenever the owner stops
 //! waiting for a group. A group commits only if the marks of its remote members' shards are
@@ -26,8 +26,8 @@ struct Marked {
     mark: Bytes,
 }
 
-/// The values that a shard's rows must contain for a group with a member in that shard to commit
-/// (OWN-1).
+/// The owner row and fencing mark that must still be stored for a shard when an atomic group with a
+/// member in that shard commits (OWN-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Guard {
     pub(crate) shard: ShardId,
@@ -76,7 +76,7 @@ impl Marks {
         writer.unsigned(self.incarnation).unsigned(self.number()).finish()
     }
 
-    /// Returns a new, unique hold name.
+    /// Returns a unique name for a hold (the lock on a remote group member).
     pub(crate) fn fresh_name(&self) -> String {
         format!("{}:{}:{}", self.node, self.incarnation, self.number())
     }

@@ -19,8 +19,9 @@ pub(crate) struct OutboxQueue {
     requested: Arc<Notify>,
 }
 
-/// A delivery lane, and whether it has missed any stored messages. If it has, new messages are also
-/// left to the sweep, so that they do not overtake the missed ones (ORD-1).
+/// One of the parallel delivery queues, and whether it has dropped any messages. If it has, new
+/// messages are also left for the next store scan (sweep), so that they do not overtake the dropped
+/// ones (ORD-1).
 struct Lane {
     sender: mpsc::Sender<OutboxSend>,
     behind: Mutex<Behind>,
@@ -29,7 +30,8 @@ struct Lane {
 #[derive(Default)]
 struct Behind {
     is_behind: bool,
-    /// A counter of missed messages and sweep requests that a sweep must cover.
+    /// Incremented for each dropped message and each sweep request. The lane has caught up only if
+    /// this does not change during a sweep.
     missed: u64,
 }
 

@@ -81,8 +81,8 @@ pub(crate) struct ShardClaim {
 /// Claims shards atomically by compare-and-set. Each shard's epoch increases, which fences previous
 /// owners. A requested epoch must be higher than the stored epoch, or equal to it if this node is
 /// already the owner. Shards replaced by a split or merge are retired, so no node can commit to
-/// them again. The claim writes a new fencing mark, which invalidates all group holds made under
-/// earlier marks, even within the same epoch.
+/// them again. The claim writes a new fencing token, so no atomic group prepared before the claim
+/// can commit, even within the same epoch.
 ///
 /// # Errors
 /// Returns [`SubmitError::NotServed`] if another owner has the same or a later epoch.

@@ -1,5 +1,7 @@
 //! State shared by an entity's actor, its callers, the committer and the passivator: counters that
 //! determine whether the entity can be passivated, and the generation of its speculative state.
+//! That state includes uncommitted events, so a failed commit forces a reload, which starts a new
+//! generation.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -7,13 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use schema_types::ids::EntityId;
 use tokio::sync::Notify;
 
-/// The shared part of one resident entity.
+/// The shared counters and flags of one in-memory entity.
 #[derive(Debug)]
 pub(crate) struct Residency {
     pub(crate) entity: EntityId,
     /// The number of commands waiting or in flight.
     in_flight: AtomicU32,
-    /// The numbers of units sent to the committer and completed by it. Units complete in order.
+    /// The numbers of units (each one command's writes) sent to the committer and completed by it.
+    /// Units complete in order.
     units_sent: AtomicU64,
     units_settled: AtomicU64,
     /// Generations up to and including this one were discarded by a failed commit.
@@ -21,7 +24,7 @@ pub(crate) struct Residency {
     /// The number of events since the last snapshot. Only the actor writes it.
     events_since_snapshot: AtomicU32,
     failed: AtomicBool,
-    /// Whether the entity is held for another node's group whose verdict is not yet known.
+    /// Whether the entity is locked for another node's atomic group whose outcome is not yet known.
     held: AtomicBool,
     settled: Notify,
 }

@@ -113,9 +113,10 @@ impl PreparedAudit {
 
 /// One command's contribution to a transaction.
 pub(crate) struct Unit {
-    /// The entity whose speculative state the unit belongs to, with its generation.
+    /// The entity whose actor produced the unit, and the generation of its in-memory state at that
+    /// time. The unit fails if a failed commit has invalidated that generation.
     pub(crate) origin: Option<(Arc<Residency>, u64)>,
-    /// The entity that determines the shard, for a unit that is not part of any entity's state.
+    /// The entity that determines the shard, for a unit that no actor produced.
     pub(crate) subject: Option<EntityId>,
     /// For a remote group member, the local shard whose log stores its audit record. If `None`, the
     /// entity's own shard is used.
@@ -141,7 +142,7 @@ impl Unit {
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
-        // The approximate size of the keys of an audit leaf and its pointer rows.
+        // The approximate size of the keys of an audit leaf and its by-entity index row.
         const POINTER_BYTES: usize = 200;
         let audit = self.audit.as_ref();
         let audit = audit
@@ -153,7 +154,7 @@ impl Unit {
 /// Units that take effect together or not at all.
 pub(crate) struct Work {
     pub(crate) units: Vec<Unit>,
-    /// The guards for the shards of remote members.
+    /// The ownership checks for the shards of atomic group members on other nodes.
     pub(crate) guards: Vec<Guard>,
 }
 

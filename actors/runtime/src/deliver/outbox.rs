@@ -3,8 +3,8 @@
 //!
 //! A message is a row written in the same transaction as the change that produced it. The
 //! receiver's commit requires the row to exist and clears it, so the message takes effect exactly
-//! once (ONCE-1) however often it is delivered. Messages from one sender share a lane and therefore
-//! stay in order (ORD-1).
+//! once (ONCE-1) however often it is delivered. Messages from one sender share a lane (an in-memory
+//! queue) and therefore stay in order (ORD-1).
 
 use std::sync::Arc;
 
@@ -32,7 +32,8 @@ use crate::rows::blob;
 
 /// The delay before a lane retries a failed delivery.
 const RETRY_MS: u64 = 100;
-/// The interval between checks for stored messages that could not be queued in a lane.
+/// The interval between checks for stored messages that could not be queued in a lane. A scan of
+/// the store for such messages is called a sweep.
 const SWEEP_MS: u64 = 500;
 /// The delay before a requested sweep. Lanes accept no new messages until the sweep has run.
 const SWEEP_SOON_MS: u64 = 5;
@@ -204,7 +205,8 @@ async fn submit<E: HostedEntity>(
     node.submit::<E>(Envelope { header, command }, attachments).await.map(|_| ())
 }
 
-/// Delivers a device's request for stored values together with a page of them.
+/// Delivers a device's `Reattribute` message, attaching the next page of the observations that may
+/// need to move to another patient.
 async fn reattribute(
     node: &Node,
     header: Header,

@@ -226,8 +226,8 @@ impl AccessControl {
         consent::decide_for_record(facts, &look)
     }
 
-    /// Returns the labels in a state that the caller may not see, plus the label for data that the
-    /// purpose of use does not need.
+    /// Returns the security labels whose data the caller may not see, plus the pseudo-label
+    /// (`WithheldData::label`) for data that the purpose of use does not need.
     pub(crate) fn withheld_labels<E: Entity>(
         &self,
         request: AccessRequest<'_>,
@@ -240,7 +240,8 @@ impl AccessControl {
         labels
     }
 
-    /// Returns the names of the labelled parts of a state that the caller may not see.
+    /// Returns the security labels whose data the caller may not see, as named by
+    /// `Entity::labelled_parts`.
     pub(crate) fn withheld_parts<E: Entity>(
         &self,
         request: AccessRequest<'_>,
@@ -255,10 +256,10 @@ impl AccessControl {
         parts.filter_map(|(name, facts)| is_withheld(facts).then_some(name)).collect()
     }
 
-    /// Returns the authority of the user who issued a command, without any app scopes. A user may
-    /// change only the data that is visible with this authority. Returns `None` for a source
-    /// system, for internal commands, and on a development node, which cannot distinguish users
-    /// from systems.
+    /// Returns the credentials of the user who issued a command, without any SMART app scopes. A
+    /// user may change only the data that is visible with these credentials. Returns `None` for a
+    /// source system, for internal commands, and on a development node, which cannot distinguish
+    /// users from systems.
     pub(crate) fn user_authority(
         &self,
         request: AccessRequest<'_>,

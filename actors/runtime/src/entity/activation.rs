@@ -61,10 +61,10 @@ impl Entities {
     }
 }
 
-/// Removes a failed actor from the registry. The units that it decided are still valid and must
-/// complete before a new actor loads from the store, or the new actor would miss them. Likewise, if
-/// the entity was held for another node's group, that group must first have committed or become
-/// unable to commit.
+/// Removes a failed actor from the registry. The writes that it sent to the committer are still
+/// valid and must complete before a new actor loads from the store, or the new actor would miss
+/// them. Likewise, if the entity was locked for another node's atomic group, that group must first
+/// have committed or become unable to commit.
 async fn forget_failed<E: HostedEntity>(entities: Arc<Entities>, slot: Arc<Slot<E>>) {
     slot.residency.units_settled().await;
     let entity = &slot.residency.entity;

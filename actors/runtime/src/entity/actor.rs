@@ -155,7 +155,8 @@ impl<E: Entity> Resident<E> {
     }
 
     async fn reload(&mut self) -> Result<(), SubmitError> {
-        // Pending units of the invalidated state will fail. After that, the store is up to date.
+        // Wait for the queued commits that build on the invalid state to fail. The store is then up
+        // to date.
         self.residency.units_settled().await;
         let snapshot = self.node.core.store.begin().await?;
         let loaded = load::load_alone::<E>(&*snapshot, &self.residency.entity).await?;
@@ -208,7 +209,7 @@ impl<E: Entity> Resident<E> {
         }
     }
 
-    /// Decides a command and passes the unit to the group's coordinator. Blocks until the group
+    /// Decides a command and passes its writes to the group's coordinator. Blocks until the group
     /// commits or aborts, so that no other command is decided on state that may be rolled back.
     async fn prepare(
         &mut self,

@@ -12,7 +12,7 @@ pub(crate) struct NodeContext {
     pub(crate) core: Arc<Core>,
     /// Access control.
     pub(crate) access: AccessControl,
-    /// The entities that are held for groups of other nodes.
+    /// The local entities that are locked for atomic groups coordinated by other nodes.
     pub(crate) holds: Holds,
     /// A cache of the states of other entities.
     pub(crate) known_states: Arc<StateCache>,

@@ -36,13 +36,14 @@ use crate::rows::time_index::JournalWatermark;
 use crate::rows::timers::load_timers;
 use crate::rows::{blob, entity_ref};
 
-/// An entity's speculative state and the data needed to decide commands on it.
+/// An entity's speculative state, which includes events not yet committed, and the data needed to
+/// decide commands on it.
 pub(crate) struct Decider<E: Entity> {
     residency: Arc<Residency>,
     state: E::State,
     sequence: u64,
     snapshot_interval_events: u32,
-    /// Incremented on each reload. Units of an older generation are invalid.
+    /// Incremented on each reload. Pending writes of an older generation cannot commit.
     pub(crate) generation: u64,
     /// Recently decided commands whose idempotency records may not be durable yet.
     recent: VecDeque<RecentCommand>,
@@ -53,7 +54,7 @@ pub(crate) struct Decider<E: Entity> {
     snapshot_bytes: usize,
     /// The entity's last row in the live query index.
     live_row: LastRow,
-    /// The journal's current position in the time index.
+    /// The latest in-order effective time in the journal, used to build time index rows.
     line: JournalWatermark,
     /// Due times by timer name, loaded at the first use.
     timers: Option<BTreeMap<String, i64>>,
@@ -61,8 +62,8 @@ pub(crate) struct Decider<E: Entity> {
 
 #[derive(Clone)]
 struct RecentCommand {
-    /// The number of the command's unit. The idempotency record is durable once this many units
-    /// have completed.
+    /// The command's position among the commits (units) that this entity has submitted. The
+    /// idempotency record is durable once this many have completed.
     unit: u64,
     source: SourceId,
     command_id: CommandId,
@@ -110,8 +111,8 @@ impl<R> Decided<R> {
 }
 
 impl UnitParts {
-    /// Converts the parts into a unit for a remote group commit, and the messages that this node
-    /// delivers after that commit.
+    /// Splits the decision into the writes that another node commits for an atomic group, and the
+    /// outbox messages that this node delivers after that commit.
     pub(crate) fn into_held(self, guard: Guard) -> (HeldUnit, Vec<OutboxSend>) {
         let Self { audit, mutations, preconditions, outbox, erases: _ } = self;
         let PreparedAudit { entity, leaf, .. } = audit;
@@ -329,7 +330,7 @@ impl<E: Entity> Decider<E> {
         let sends = effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count();
         debug_assert!(sends <= SENDS_PER_COMMAND_MAX || count > 1);
         let sends = sends > 0;
-        // A message is identified by the sequence of its command's first event.
+        // An outbox message's id is derived from the sequence of its command's first event.
         always!(count > 0 || !sends, "ONCE-1", "what sends a message has an event to name it by");
         let sequence = self.sequence + u64::try_from(count).unwrap_or(0);
         // Run all fallible steps first, so that a failure cannot leave the state partly updated.

@@ -101,7 +101,7 @@ impl Entities {
     }
 
     /// Sends a message to the entity's actor. If the actor has just failed, waits for it to restart
-    /// from the store, which happens once its decided units have completed.
+    /// from the store, which happens once its pending commits have completed.
     pub(crate) async fn hand_over<E: HostedEntity>(
         self: &Arc<Self>,
         entity: &EntityId,

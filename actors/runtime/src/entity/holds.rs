@@ -1,5 +1,6 @@
-//! The local entities that are held for other nodes' groups, keyed by hold name. The table is
-//! bounded (LIM-1). Duplicate or late requests take effect at most once.
+//! The local entities that are locked for atomic groups coordinated by other nodes. Each lock is
+//! called a hold and has a unique name. The table is bounded (LIM-1). Duplicate or late requests
+//! take effect at most once.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};

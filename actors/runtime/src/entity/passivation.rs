@@ -3,7 +3,7 @@
 //!
 //! An entity that moka evicts becomes a passivation candidate (`drowsy`). Candidates are passivated
 //! in eviction order when capacity is needed, or at the next sweep. An entity is passivated only
-//! when it is idle and all its units have completed, so its state is fully stored and its mailbox
+//! when it is idle and all its commits have completed, so its state is fully stored and its mailbox
 //! is empty.
 
 use std::collections::VecDeque;

@@ -32,7 +32,8 @@ use crate::metrics::Metrics;
 
 /// The number of map partitions, each with its own lock.
 pub(crate) const PARTS: usize = 64;
-/// A sentinel sweep number: the entity has not been used since it became a passivation candidate.
+/// The value of `used_in_turn` for an entity that has not been used since it became a passivation
+/// candidate.
 const UNUSED: u32 = 0;
 /// The limit name reported when an entity cannot be activated for lack of capacity.
 pub(crate) const RESIDENT_ENTITIES: &str = "resident entities";
@@ -119,8 +120,8 @@ impl<E: Entity> ActorRegistry<E> {
             .max_capacity(capacity.kept)
             .time_to_idle(Duration::from_secs(config.idle_seconds_max))
             .eviction_listener(move |entity: Arc<EntityId>, (), cause| {
-                // A full queue is harmless, because the sweep finds resident entities that have no
-                // policy entry.
+                // A full queue is harmless, because the passivator's periodic scan finds resident
+                // entities that are not in moka's cache.
                 if cause != RemovalCause::Replaced && cause != RemovalCause::Explicit {
                     drop(candidates.try_send((*entity).clone()));
                 }

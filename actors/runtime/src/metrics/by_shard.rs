@@ -20,7 +20,7 @@ struct Tally {
 /// A snapshot of one shard's commit counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ShardCommitCounts {
-    /// The number of commands and records that changed data.
+    /// The number of commands and other audited operations that changed data.
     pub changes: u64,
     /// The number of changes plus reads. Each of them writes an audit record (AUD-1).
     pub accesses: u64,

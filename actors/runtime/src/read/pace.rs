@@ -53,7 +53,7 @@ pub struct Pace {
     pub turned_away: u64,
     /// The number of committed transactions.
     pub batches: u64,
-    /// The number of units in those transactions.
+    /// The number of units (each the writes of one command) in those transactions.
     pub units: u64,
 }
 

@@ -49,7 +49,7 @@ pub struct TrailEntry {
 }
 
 impl TrailEntry {
-    /// Returns whether a patient is in the record's set.
+    /// Returns whether a patient is among those whose data this audit record lists as disclosed.
     ///
     /// # Errors
     /// Returns [`SubmitError::Damaged`] if the set cannot be decoded.
@@ -61,7 +61,7 @@ impl TrailEntry {
     }
 
     /// Calls `take` with the key of each patient that the record is about: its entity, if that is a
-    /// patient, and those in its set.
+    /// patient, and those listed in `patients`.
     ///
     /// # Errors
     /// Returns [`SubmitError::Damaged`] if the set cannot be decoded.
@@ -179,7 +179,8 @@ fn parse_log_index(family: Family, key: &[u8]) -> Result<u64, SubmitError> {
     Ok(place)
 }
 
-/// Returns the tree head in a row, without the right edge of the tree that follows it.
+/// Returns an audit log's encoded signed tree head, without the Merkle frontier that follows it in
+/// the row.
 fn head_of(row: &[u8]) -> &[u8] {
     let edge_bytes = SignedTreeHead::decode_first(row).map_or(0, |(_, edge)| edge.len());
     &row[..row.len() - edge_bytes]

@@ -39,8 +39,9 @@ pub(crate) fn all(entities: &Entities) -> Vec<Usage> {
     usage
 }
 
-/// Returns two entries for the resident count that admission uses: one compares it with its limit,
-/// the other with the actual number of entities.
+/// Returns two entries for the registry's counter of in-memory entities. The first has the
+/// configured limit as its maximum. The second has a fresh count of the entities as its maximum,
+/// which reveals a leaking counter.
 fn resident<E: HostedEntity>(name: &'static str, registry: &ActorRegistry<E>) -> [Usage; 2] {
     let usage = |most| Usage { name, value: registry.len(), most, empties: false };
     [usage(registry.max_residents()), usage(registry.count_residents())]

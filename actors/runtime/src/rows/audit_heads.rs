@@ -1,5 +1,5 @@
-//! The stored signed tree heads of the shards' audit logs (AUD-2). Each includes the right edge of
-//! its Merkle tree, which is needed to continue the log.
+//! The stored signed tree heads of the shards' audit logs (AUD-2). Each includes the Merkle
+//! frontier (the roots of the tree's perfect subtrees), which is needed to continue the log.
 
 use actors_audit::{Appender, SignedTreeHead};
 use actors_store::keys::{self, Family};
@@ -8,7 +8,8 @@ use bytes::Bytes;
 
 use crate::error::SubmitError;
 
-/// Encodes a head row: the signed head, followed by the appender's edge.
+/// Encodes a head row: the signed tree head, followed by the appender state with the Merkle
+/// frontier.
 pub(crate) fn encode_head(signed: &SignedTreeHead, appender: &Appender) -> Bytes {
     let mut row = signed.encode();
     row.extend_from_slice(&appender.encode());

@@ -1,5 +1,5 @@
-//! The list of entities for which a person may need to be notified. An entity adds itself in the
-//! commit that requires a notification, and the notifier removes it when nothing is left to do.
+//! The work queue of patients whose alerts may require paging staff. A patient entity adds itself
+//! in the commit that requires a page, and the paging task removes it when nothing is left to do.
 //! Recipients and channels are handled elsewhere.
 
 use std::sync::Arc;

@@ -18,14 +18,15 @@ fn bucket_number(entity: &EntityId) -> u8 {
     entity.hash().to_be_bytes()[0]
 }
 
-/// Returns the entity under which the index rows of a patient's bucket are stored.
+/// Returns the synthetic entity id under which the audit records of a patient's hash bucket are
+/// indexed.
 pub(crate) fn bucket_of(patient: &EntityId) -> EntityId {
     let name = format!("disclosed.{}", bucket_number(patient));
     EntityId::new(patient.tenant().clone(), EntityKind::Facility, &name)
 }
 
-/// Splits entities into parts that fit into one record each. The parts are in hash order, so each
-/// spans few buckets. There is always at least one part.
+/// Splits entities into chunks that fit into one audit record each. The chunks are in hash order,
+/// so each spans few buckets. There is always at least one chunk.
 pub(crate) fn parts(entities: &[EntityId]) -> Vec<Vec<EntityId>> {
     let mut sorted: Vec<&EntityId> = entities.iter().collect();
     sorted.sort_unstable_by_key(|entity| (entity.hash(), *entity));

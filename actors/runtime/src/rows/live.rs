@@ -1,5 +1,7 @@
-//! The storage of live rows: their keys, and the row that a decision must write. The entity defines
-//! a row's content (`Entity::live_row`); queries over the rows are in `node/query`.
+//! Live rows: one stored summary of each entity's current state, which queries scan without
+//! activating entities. This module builds their keys and the update that a decision must write.
+//! The entity defines a row's content (`Entity::live_row`); queries over the rows are in
+//! `node/query`.
 
 mod fill;
 
@@ -90,8 +92,8 @@ impl RowKeys {
     }
 }
 
-/// The live row left by an actor's most recent commits. Reset it whenever the speculative state is
-/// discarded, because the row may not have been written.
+/// The live row that an actor last wrote, tracked to avoid rewriting an unchanged row. Reset it
+/// whenever the actor discards uncommitted state, because the row may not have been written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LastRow {
     /// The stored row is unknown, so the next row is always written.

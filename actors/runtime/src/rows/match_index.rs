@@ -132,7 +132,8 @@ pub(crate) async fn fill_missing(
     Err(SubmitError::ShuttingDown)
 }
 
-/// Returns the patients among the first journals in a range, and the remaining range.
+/// Scans up to `BATCH_PATIENTS` entities in a range of journal keys. Returns the patients among
+/// them, and the range still to scan.
 async fn next_patients(
     snapshot: &dyn Snapshot,
     mut rest: KeyRange,

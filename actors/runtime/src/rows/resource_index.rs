@@ -152,7 +152,7 @@ pub enum IndexLookup {
     /// Texts that start with this normalised prefix, which has at least [`PREFIX_CHARS`]
     /// characters.
     Begins(String),
-    /// Periods of one length class.
+    /// Periods of similar length, grouped by `period_class`.
     Period(u8),
     /// Numbers.
     Number,
@@ -310,8 +310,8 @@ pub async fn values(
     Ok(found)
 }
 
-/// Returns the period classes that can overlap a time range, each with the range of start times to
-/// scan.
+/// Periods are indexed by length class and start time. Returns each class with the range of start
+/// times to scan for periods that can overlap the given time range.
 #[must_use]
 pub fn classes_within(from: i64, to: i64) -> Vec<(u8, (i64, i64))> {
     let classes = (0..=CLASS_MAX).chain([CLASS_OPEN_ENDED]);

@@ -122,7 +122,7 @@ impl StateCache {
         Ok(loaded)
     }
 
-    /// Loads the remaining records of a merge search.
+    /// Loads the merged records that `MergeSearch` has not visited yet.
     pub(crate) async fn complete<E: Entity>(
         &self,
         snapshot: &dyn Snapshot,

@@ -86,9 +86,9 @@ impl JournalWatermark {
         snapshot: &dyn Snapshot,
         entity: &EntityId,
     ) -> Result<(), SubmitError> {
-        // Blocks start only while the watermark is known, so this actor has started none, and all
-        // existing blocks were already stored when it was loaded. The blocks of a legacy journal
-        // are backfilled in one pass, so the watermark stays unknown until the index is complete.
+        // The store has all block rows: an actor writes none until it knows the watermark, so none
+        // is awaiting commit. A legacy journal gets its block rows in one backfill pass, so the
+        // watermark stays unknown until the index is complete.
         *self = match is_complete(snapshot, entity).await? {
             true => {
                 let newest = newest::<E>(snapshot, entity).await?;
@@ -141,8 +141,9 @@ impl JournalWatermark {
         rows
     }
 
-    /// Returns whether a time is in order. A future-dated event never is, because it would make all
-    /// later events late.
+    /// Returns whether an effective time continues the journal's chronological order and so needs
+    /// no index row of its own. A future-dated event never does, because it would advance the
+    /// watermark and make all subsequent events count as late.
     fn is_in_order(&self, (at, is_paced): (&Timestamp, &bool), recorded_at: Timestamp) -> bool {
         match self {
             Self::Unknown { .. } => false,
@@ -161,8 +162,8 @@ fn latest_in_order_time(times: &EffectiveTimes, recorded_at: Timestamp) -> Optio
     paced.next().map(|(at, _)| *at)
 }
 
-/// Effective times, each with a flag for whether it has data of a kind that usually arrives in real
-/// time.
+/// Effective times, each with a flag that is true if its data usually arrives in real time, as
+/// measurements do. Only flagged times can count as in order.
 type EffectiveTimes = BTreeMap<Timestamp, bool>;
 
 /// Returns the effective times of events that were recorded together.

@@ -64,8 +64,9 @@ impl Runtime {
         self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
-    /// Returns whether the requester may perform an action on data about an entity that another
-    /// entity stores, given a state read directly from the store. The caller must audit the access.
+    /// Returns whether the requester may perform a write that concerns an entity but is not decided
+    /// by its actor, such as storing a patient's images. `state` is read directly from the store.
+    /// The caller must audit the access.
     #[must_use]
     pub fn may_change<E: Entity>(
         &self,
@@ -79,8 +80,8 @@ impl Runtime {
         self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
-    /// Returns whether the policies allow the requester to query an entity with the given facts,
-    /// without activating it.
+    /// Returns whether the policies allow the requester to query an entity with the given access
+    /// attributes, without activating it.
     #[must_use]
     pub fn may_query(&self, request: AccessRequest<'_>, entity: &EntityId, facts: Facts) -> bool {
         self.may_read_by_facts(request, entity, facts, "query")
@@ -146,8 +147,8 @@ impl Runtime {
             || self.access().check_consent_change(request, entity, &note, &facts).is_ok()
     }
 
-    /// Returns the authority under which a writer must be able to see the data that it changes: the
-    /// user's, without any app scopes. Returns `None` for source systems, which need no read
+    /// Returns the credentials used to check that a writer may see the data that it changes: the
+    /// user's, without any SMART app scopes. Returns `None` for source systems, which need no read
     /// access.
     #[must_use]
     pub fn user_authority(

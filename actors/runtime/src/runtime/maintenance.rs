@@ -1,5 +1,5 @@
-//! Periodic maintenance that any node may run: pruning the call list, aggregating alert counters
-//! and updating access statistics.
+//! Periodic maintenance that any node may run: pruning the queue of patients whose alerts may
+//! require paging, aggregating alert counters and updating access statistics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::read::access_anomalies::{self, UtcOffsetFn};
 use crate::rows::{calls, ward_load};
 
 impl Runtime {
-    /// Removes entities that had nothing pending in `snapshot` from the call list. Entities that
+    /// Removes entities that had nothing pending in `snapshot` from the paging queue. Entities that
     /// have added themselves again since the snapshot remain.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Notes: small values shared by all nodes of a store, keyed by kind and name. They carry
-//! administrative decisions that every node must learn promptly. A change counter per kind makes
-//! polling cheap. The content of a note is opaque to this module.
+//! administrative data, such as user accounts, that every node must learn promptly. A change
+//! counter per kind makes polling cheap. The content of a note is opaque to this module.
 
 use std::collections::BTreeMap;
 

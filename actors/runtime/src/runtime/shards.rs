@@ -42,9 +42,9 @@ impl Runtime {
     }
 
     /// Stops accepting commands for a shard, waits up to `grace_ms` for accepted commands to
-    /// complete, and releases the shard. Commands still pending then either fail or are left for
-    /// the store to resolve; the next owner sees every acknowledged command. Returns `true` if all
-    /// commands completed.
+    /// complete, and releases the shard. Commands still pending then either fail or are already
+    /// being committed, in which case the store decides their outcome; the next owner sees every
+    /// acknowledged command. Returns `true` if all commands completed.
     pub async fn close_shard(&self, shard: ShardId, grace_ms: u64) -> bool {
         self.node.leave(shard, grace_ms).await
     }
@@ -87,8 +87,8 @@ impl Runtime {
         self.node.layout().await
     }
 
-    /// Reads the layout in order to rebuild the shard plan, and moves data keyed by shard to the
-    /// correct shard. No node may have a shard of the store open.
+    /// Reads the layout in order to rebuild the shard plan, and moves each timer to the shard that
+    /// now covers its entity. No node may have a shard of the store open.
     ///
     /// # Errors
     /// Fails under the same conditions as [`Layout::read`], or with [`SubmitError`] if the store is

@@ -13,8 +13,8 @@ use crate::tuple::{TupleError, TupleWriter};
 pub enum MomentPart {
     /// A single journal row that contains data effective at the entry's time.
     Row,
-    /// The journal rows from a sequence number onwards. Apart from out-of-order data, their
-    /// contents are effective after the entry's time.
+    /// A run of journal rows that starts at the entry's sequence number. Their data is effective
+    /// after the entry's time, except for out-of-order data, which has its own `Row` entries.
     Block,
 }
 

@@ -1,4 +1,5 @@
-//! Completes a group: commits it in one transaction and notifies every node that holds a member.
+//! Completes an atomic group: commits it in one transaction and sends the verdict (whether it
+//! committed) to every node that has locked ("holds") a member entity.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -229,8 +230,8 @@ fn with_guards(
     for held in held {
         let (unit, guard) = held.into_unit(home)?;
         units.push(unit);
-        // Members in the same shard may have been held under different fencing marks, so every
-        // distinct guard is checked.
+        // The shard's fencing token may have changed between locking two of its members, so check
+        // every distinct guard rather than one per shard.
         if !guards.contains(&guard) {
             guards.push(guard);
         }

@@ -36,8 +36,9 @@ struct RecordCallRef<'a> {
     touched: &'a [EntityId],
 }
 
-/// A decoded record call. It has either rows or touched entities, matching the methods of
-/// [`crate::Runtime`].
+/// A decoded request to commit an audit record. It has either `rows` to write in the same commit
+/// (`Runtime::record`) or the `touched` entities whose data was disclosed
+/// (`Runtime::record_touching`), never both.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct RecordCall {
     pub(crate) audit: AuditDraft,

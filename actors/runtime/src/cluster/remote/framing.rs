@@ -32,16 +32,16 @@ pub(crate) enum CallMessageType {
     Submit(EntityKind),
     /// The response to a call.
     Answer,
-    /// A group's verdict, sent to an owner that holds one of its members.
+    /// The outcome of an atomic group, sent to a node that has locked one of its members.
     Settle,
     /// A group to be committed by the owner of one of its members.
     Commit,
-    /// A command to an entity of this kind, after which the entity is held for a group.
+    /// A command to an entity of this kind, which then stays locked until its atomic group ends.
     Prepare(EntityKind),
 }
 
 impl CallMessageType {
-    /// The offset added to the entity kind's number.
+    /// The type number of a `Submit` message is this offset plus the entity kind's number.
     const SUBMIT: u8 = 16;
     const PREPARE: u8 = 32;
 

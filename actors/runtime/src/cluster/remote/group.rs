@@ -1,5 +1,5 @@
-//! Calls for groups that span nodes: prepare (hold an entity), commit, and settle (report the
-//! verdict).
+//! Calls for atomic groups that span nodes: prepare (decide a command and lock its entity), commit,
+//! and settle (report the outcome and unlock). Each lock is called a hold and has a unique name.
 
 use actors_core::Envelope;
 use schema_types::ids::EntityId;
@@ -51,7 +51,8 @@ struct CommitCallRef<'a> {
     units: &'a [HeldUnit],
 }
 
-/// A call to commit a group. The first `HeldUnit` belongs to the named hold.
+/// A call to commit a group. The first `HeldUnit` has the writes of the entity that the receiving
+/// node has locked under the name `hold`.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct CommitCall {
     pub(crate) hold: String,

@@ -6,7 +6,8 @@ use crate::limits::{BATCH_COST_AGE_MICROS_MAX, BATCH_MICROS_WANTED_MAX, BATCH_UN
 
 /// The number of size classes. Batch sizes are grouped by power of two.
 const CLASSES: usize = BATCH_UNITS_MAX.ilog2() as usize + 1;
-/// The smallest size class. The limit never falls below 32 units.
+/// The smallest size class. The limit never falls below 32 units (one unit is the writes of one
+/// command).
 const CLASS_MIN: usize = 5;
 
 /// The recent cost of batches in one size class.

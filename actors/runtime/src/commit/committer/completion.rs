@@ -30,7 +30,7 @@ pub(super) fn settle_failed(parts: &CommitterParts, units: Vec<Unit>, failure: &
         report(parts, error);
         if let CommitError::UnknownResult { .. } = error {
             // The commit may have succeeded without its outbox messages being queued for delivery,
-            // so request a sweep of the store.
+            // so request a scan of the stored outbox rows.
             parts.outbox.sweep();
         }
     }

@@ -62,8 +62,8 @@ pub(super) async fn presence(
     Ok(present)
 }
 
-/// Validates a work item. Every unit must be current and meet its preconditions, or none takes
-/// effect.
+/// Checks that a set of units (each one command's writes) can commit. If a guard is stale, or any
+/// unit builds on a failed commit, has an invalid row or fails a precondition, none takes effect.
 pub(super) fn check(present: &Presence, stale: &[Guard], work: &Work) -> Result<(), CommitFailure> {
     if let Some(guard) = work.guards.iter().find(|guard| stale.contains(guard)) {
         return Err(CommitFailure::NotServed(Some(guard.shard)));
@@ -133,8 +133,8 @@ pub(super) fn track_presence(
     }
 }
 
-/// Returns the guards that are no longer valid, because a member's shard has a new owner or its
-/// owner has stopped waiting.
+/// Returns the guards of cross-node atomic groups that no longer match the store, because a
+/// member's shard has a new owner or its owner has stopped waiting for the group.
 pub(super) async fn stale(
     snapshot: &dyn Snapshot,
     guards: &[Guard],

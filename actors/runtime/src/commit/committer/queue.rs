@@ -10,7 +10,7 @@ use crate::limits::COMMIT_QUEUE_UNITS_MAX;
 
 /// A request to the committer.
 pub(crate) enum Request {
-    /// Commits a work item.
+    /// Commits the writes of one command or of one atomic group.
     Commit(Work),
     /// Starts committing to a newly claimed shard, continuing its stored audit log.
     Open(Box<(HeldShard, ShardLog)>, oneshot::Sender<()>),
@@ -18,7 +18,7 @@ pub(crate) enum Request {
     Close(ShardId, oneshot::Sender<()>),
 }
 
-/// A handle for submitting units to the committer.
+/// A handle for submitting writes to the committer.
 #[derive(Clone)]
 pub(crate) struct CommitterHandle {
     queue: mpsc::Sender<Request>,

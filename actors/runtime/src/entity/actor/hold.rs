@@ -1,5 +1,6 @@
-//! The owner's side of a group coordinated by another node. The entity decides its command and then
-//! waits a limited time for the verdict (LIVE-1).
+//! Locks ("holds") a local entity for an atomic group that another node coordinates. The entity
+//! decides its command, returns the resulting writes (the unit) and waits a limited time for the
+//! verdict: whether the group committed (LIVE-1).
 
 use std::time::Duration;
 
@@ -90,12 +91,13 @@ impl<E: Entity> Resident<E> {
     }
 
     /// Waits until the entity's earlier decisions are durable, because another node will commit the
-    /// next one. Returns the guard that this commit must satisfy.
+    /// next one. Returns the shard's owner and fencing token, which that commit must find
+    /// unchanged.
     async fn flush_and_get_guard(&mut self) -> Result<Guard, SubmitError> {
         self.residency.units_settled().await;
         self.refresh().await?;
-        // There is no await between these steps, so the state belongs to this owner and fencing
-        // mark.
+        // There is no await between these steps, so the guard describes the same period of shard
+        // ownership as the in-memory state.
         let shard = self.node.core.shard_of(&self.residency.entity)?;
         if self.residency.is_abandoned() {
             // The shard was released. If it has been reclaimed, a different actor now runs the

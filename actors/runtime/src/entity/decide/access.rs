@@ -114,7 +114,7 @@ impl<E: Entity> Decider<E> {
         E::with_labels_kept(&self.state, command, &labels)
     }
 
-    /// Returns the state without the parts that the caller may not see, or `None` if everything is
+    /// Returns the state without the data that the caller may not see, or `None` if everything is
     /// visible.
     pub(super) fn redacted_state(&self, node: &NodeContext, header: &Header) -> Option<E::State> {
         let request = AccessRequest::of(header);
@@ -139,8 +139,9 @@ impl<E: Entity> Decider<E> {
         decision
     }
 
-    /// Builds an audited denial. If the caller would be allowed access but for this entity's
-    /// attributes, the caller gets the same error as for an entity that does not exist.
+    /// Builds an audited denial. If it is due to this entity's own consents, labels or facilities,
+    /// the caller gets the same error as for a nonexistent entity, which hides that the record
+    /// exists.
     pub(super) fn build_denial(
         &self,
         node: &NodeContext,

@@ -86,7 +86,7 @@ impl<E: Entity> Decider<E> {
         known: &PriorExecution,
     ) -> Result<Option<(E::Reply, u64)>, SubmitError> {
         let Some(sequence) = known.sequence.checked_sub(1) else { return Ok(None) };
-        // Wait for in-flight units, which are not in the store yet.
+        // Wait for this entity's pending commits, which are not in the store yet.
         self.residency.units_settled().await;
         let snapshot = node.core.store.begin().await?;
         let entity = self.entity();

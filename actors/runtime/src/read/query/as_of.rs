@@ -22,8 +22,8 @@ pub struct ResourcesAsOf {
     rest: Option<RangeQuery>,
     /// The latest version seen so far of the resource whose rows are being read.
     held: Option<StoredResource>,
-    /// The journal observations not yet returned in a page, or `None` until the journal has been
-    /// read.
+    /// The observations that are stored only as journal events and have not been returned yet, or
+    /// `None` until the journal has been read.
     recorded: Option<BTreeMap<String, StoredResource>>,
     /// The cursor from which reading resumed.
     started: Option<ResourceCursor>,

@@ -1,6 +1,6 @@
-//! Backfills live rows for entities that predate them. The rows are built in the background from
-//! snapshots and journals, without activating entities. A metadata key marks the backfill as
-//! complete.
+//! Backfills live rows (the per-entity summaries that queries scan) for entities that predate them.
+//! The rows are built in the background from snapshots and journals, without activating entities. A
+//! metadata key marks the backfill as complete.
 
 use actors_core::Entity;
 use actors_device::Device;
@@ -74,8 +74,8 @@ pub async fn fill(node: &dyn Host) -> Result<u64, SubmitError> {
     Err(SubmitError::ShuttingDown)
 }
 
-/// Returns the entities without a live row among the first journals in a range, and the remaining
-/// range.
+/// Scans up to `BATCH_ENTITIES` entities in a range of journal keys. Returns those without a live
+/// row, and the range still to scan.
 async fn next_entities(
     snapshot: &dyn Snapshot,
     mut rest: KeyRange,

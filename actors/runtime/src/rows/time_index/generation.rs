@@ -17,12 +17,13 @@ const GENERATION: &str = "moments-generation";
 #[derive(Debug)]
 pub(crate) struct Generation(AtomicU64);
 
-/// Returns the key that stores a node's last run that maintained the time index.
+/// Returns the key that stores the incarnation number of the node's last process that maintained
+/// the time index.
 fn written_key(node: &str) -> Bytes {
     keys::meta(&format!("moments-written:{node}"))
 }
 
-/// Returns the key that stores a node's last run number.
+/// Returns the key that stores a node's incarnation number, which increases at each start.
 pub(crate) fn run_key(node: &str) -> Bytes {
     keys::meta(&format!("incarnation:{node}"))
 }

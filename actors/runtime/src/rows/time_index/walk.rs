@@ -1,5 +1,7 @@
 //! Iterates over an entity's journal in order of effective time, forwards or backwards from any
-//! time. It reads at most one block and one page of keys beyond the rows that it returns.
+//! time. It reads at most one block and one page of keys beyond the rows that it returns. A block
+//! is a run of journal rows whose chronologically ordered events share one index row; see the
+//! parent module.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
