@@ -94,14 +94,14 @@ pub struct SignedTreeHead {
 
 impl SignedTreeHead {
     /// The length in bytes of [`Self::encode`]'s output for an individually signed head.
-    pub const ENCODED_ALONE_BYTES: usize = HEAD_BYTES + 64;
+    pub const ENCODED_UNBATCHED_BYTES: usize = HEAD_BYTES + 64;
 
     /// Encodes the head as: format version, shard, size, root, time in microseconds, key id,
     /// signature. A head signed in a batch is followed by its index, the batch size and the
     /// inclusion proof. Numbers are big-endian.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(Self::ENCODED_ALONE_BYTES);
+        let mut bytes = Vec::with_capacity(Self::ENCODED_UNBATCHED_BYTES);
         bytes.extend_from_slice(&self.head.encode());
         bytes.extend_from_slice(&self.signature);
         if let Some(together) = &self.together {

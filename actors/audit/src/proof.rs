@@ -21,7 +21,7 @@ pub trait LeafHashes {
 
     /// Called with the root of each perfect subtree that had to be computed, so that it can be
     /// cached.
-    fn note_subtree(&self, _first: u64, _level: u32, _hash: Hash) {}
+    fn cache_subtree(&self, _first: u64, _level: u32, _hash: Hash) {}
 }
 
 /// Returns the root of the first `size` leaves. Reads every leaf unless subtree hashes are cached.
@@ -241,7 +241,7 @@ fn subtree(leaves: &impl LeafHashes, low: u64, high: u64) -> Result<Hash, AuditE
     let middle = low + split(count);
     let hash = node_hash(&subtree(leaves, low, middle)?, &subtree(leaves, middle, high)?);
     if is_perfect {
-        leaves.note_subtree(low, level, hash);
+        leaves.cache_subtree(low, level, hash);
     }
     Ok(hash)
 }

@@ -42,7 +42,7 @@ impl<L: LeafHashes> LeafHashes for SubtreeCache<L> {
         known.or_else(|| self.leaves.subtree_hash(first, level))
     }
 
-    fn note_subtree(&self, first: u64, level: u32, hash: Hash) {
+    fn cache_subtree(&self, first: u64, level: u32, hash: Hash) {
         let mut known = self.known.borrow_mut();
         if level >= LEVEL_MIN && known.len() < SUBTREES_CACHED_MAX {
             known.insert((level, first), hash);

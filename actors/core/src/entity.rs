@@ -37,14 +37,14 @@ pub struct Context<'a> {
 
 /// The description of an action for the audit log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditNote {
+pub struct AuditDescription {
     /// The kind of action.
     pub action: AuditAction,
     /// The operation, for example `adt-a01` or `fhir-read Observation`; no patient data.
     pub operation: String,
 }
 
-impl AuditNote {
+impl AuditDescription {
     /// Creates an audit description.
     pub fn new(action: AuditAction, operation: impl Into<String>) -> Self {
         Self { action, operation: operation.into() }
@@ -77,7 +77,7 @@ pub struct Decision<E: Entity> {
     /// The reply sent to the caller once the commit is durable (ACK-1).
     pub reply: E::Reply,
     /// The description for the audit log (AUD-1).
-    pub audit: AuditNote,
+    pub audit: AuditDescription,
 }
 
 /// The rejection of a command. Rejections are also audited (AUD-1).
@@ -91,17 +91,17 @@ pub struct Rejection {
     /// `true` if access was denied, `false` if the command is invalid.
     pub denied: bool,
     /// The description of the attempt for the audit log.
-    pub audit: AuditNote,
+    pub audit: AuditDescription,
 }
 
 impl Rejection {
     /// Creates the rejection for an invalid command.
-    pub fn invalid(code: ErrorCode, reason: impl Into<String>, audit: AuditNote) -> Self {
+    pub fn invalid(code: ErrorCode, reason: impl Into<String>, audit: AuditDescription) -> Self {
         Self { code, reason: reason.into(), denied: false, audit }
     }
 
     /// Creates the rejection for a caller who is denied access.
-    pub fn denied(code: ErrorCode, reason: impl Into<String>, audit: AuditNote) -> Self {
+    pub fn denied(code: ErrorCode, reason: impl Into<String>, audit: AuditDescription) -> Self {
         Self { code, reason: reason.into(), denied: true, audit }
     }
 }
@@ -166,7 +166,7 @@ pub trait Entity: Sized + Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails under the same conditions as [`Entity::decide`].
-    fn decide_in_form(
+    fn decide_in_format(
         state: &Self::State,
         context: &Context<'_>,
         command: Self::Command,
@@ -181,7 +181,7 @@ pub trait Entity: Sized + Send + Sync + 'static {
     /// # Errors
     /// Returns a [`Rejection`] if that version cannot express the command, which must then wait
     /// until the upgrade completes.
-    fn put_in_form(_command: &mut Self::Command, _form: RecordFormat) -> Result<(), Rejection> {
+    fn convert_to_format(_command: &mut Self::Command, _form: RecordFormat) -> Result<(), Rejection> {
         Ok(())
     }
 
@@ -296,7 +296,7 @@ pub trait Entity: Sized + Send + Sync + 'static {
     }
 
     /// Whether events are also indexed by their effective time.
-    const HAS_MOMENTS: bool = false;
+    const HAS_TIME_INDEX: bool = false;
 
     /// Calls `found` with each effective time in an event. The second argument is true if the data
     /// is of a high-frequency kind, such as measurements, that mostly arrives in real time. Pure.

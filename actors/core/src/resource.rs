@@ -13,7 +13,7 @@ use schema_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::effect::{Effect, IndexEntry, ResourceBody};
-use crate::entity::{AuditNote, Rejection};
+use crate::entity::{AuditDescription, Rejection};
 
 /// How a resource is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -207,9 +207,9 @@ pub fn decide_writes(
     writes: Vec<ResourceWrite>,
     now: Timestamp,
     limits: WriteLimits,
-) -> Result<(WritePlan, AuditNote), Rejection> {
+) -> Result<(WritePlan, AuditDescription), Rejection> {
     let action = audit_action(writes.iter().map(|write| write.mode));
-    let audit = AuditNote::new(action, operation);
+    let audit = AuditDescription::new(action, operation);
     match plan_writes(current, writes, now, limits) {
         Ok(plan) => Ok((plan, audit)),
         Err(error) => Err(Rejection::invalid(error.code(), error.to_string(), audit)),

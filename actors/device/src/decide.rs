@@ -9,7 +9,7 @@ mod silence;
 
 use actors_core::resource::{self, WriteLimits};
 use actors_core::{
-    AuditNote, Context, Decision, Effect, IndexEntry, Notice, RecordFormat, Rejection,
+    AuditDescription, Context, Decision, Effect, IndexEntry, Notice, RecordFormat, Rejection,
 };
 use schema_types::device::DeviceNotice;
 use schema_types::ids::EntityId;
@@ -30,10 +30,10 @@ pub fn decide(
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Device>, Rejection> {
-    decide_in_form(state, context, command, RecordFormat::NEWEST)
+    decide_in_format(state, context, command, RecordFormat::NEWEST)
 }
 
-pub(crate) fn decide_in_form(
+pub(crate) fn decide_in_format(
     state: &State,
     context: &Context<'_>,
     command: Command,
@@ -101,6 +101,6 @@ fn send(to: &EntityId, notice: PatientNotice) -> Effect {
     Effect::Send { to: to.clone(), notice: Notice::Patient(notice) }
 }
 
-const fn unchanged_decision(reply: Reply, audit: AuditNote) -> Decision<Device> {
+const fn unchanged_decision(reply: Reply, audit: AuditDescription) -> Decision<Device> {
     Decision { events: Vec::new(), effects: Vec::new(), reply, audit }
 }

@@ -5,7 +5,7 @@ mod encounters;
 mod reads;
 
 use actors_core::resource::{self, WriteLimits};
-use actors_core::{AuditNote, Context, Decision, Effect, IndexEntry, RecordFormat, Rejection};
+use actors_core::{AuditDescription, Context, Decision, Effect, IndexEntry, RecordFormat, Rejection};
 use schema_types::facility::FacilityNotice;
 
 use crate::Facility;
@@ -25,10 +25,10 @@ pub fn decide(
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Facility>, Rejection> {
-    decide_in_form(state, context, command, RecordFormat::NEWEST)
+    decide_in_format(state, context, command, RecordFormat::NEWEST)
 }
 
-pub(crate) fn decide_in_form(
+pub(crate) fn decide_in_format(
     state: &State,
     context: &Context<'_>,
     command: Command,
@@ -70,11 +70,11 @@ fn decide_store_resources(
     })
 }
 
-const fn unchanged_decision(reply: Reply, audit: AuditNote) -> Decision<Facility> {
+const fn unchanged_decision(reply: Reply, audit: AuditDescription) -> Decision<Facility> {
     Decision { events: Vec::new(), effects: Vec::new(), reply, audit }
 }
 
-fn single_event_decision(event: Event, audit: AuditNote) -> Decision<Facility> {
+fn single_event_decision(event: Event, audit: AuditDescription) -> Decision<Facility> {
     let reply = Reply::Done { changed: true };
     Decision { events: vec![event], effects: Vec::new(), reply, audit }
 }

@@ -52,13 +52,13 @@ impl Entity for Facility {
         decide::decide(state, context, command)
     }
 
-    fn decide_in_form(
+    fn decide_in_format(
         state: &State,
         context: &Context<'_>,
         command: Command,
         form: RecordFormat,
     ) -> Result<Decision<Self>, Rejection> {
-        decide::decide_in_form(state, context, command, form)
+        decide::decide_in_format(state, context, command, form)
     }
 
     fn evolve(state: &mut State, event: &Event) {

@@ -24,7 +24,7 @@ pub const EVICTION_SCAN_INTERVAL: usize = 256;
 pub const MOVEMENTS_MAX: usize = 500_000;
 
 /// Maximum number of ADT events per encounter.
-pub const MOVEMENTS_PER_STAY_MAX: usize = 2_048;
+pub const ADT_EVENTS_PER_ENCOUNTER_MAX: usize = 2_048;
 
 /// Maximum number of beds whose status has been set.
 pub const BEDS_MAX: usize = 20_000;
@@ -42,7 +42,7 @@ pub const WRITES_PER_COMMAND_MAX: usize = 10_000;
 pub const SERIES_POINTS_MAX: usize = 8_784;
 
 const _: () = assert!(WRITES_PER_COMMAND_MAX <= RESOURCES_MAX);
-const _: () = assert!(MOVEMENTS_PER_STAY_MAX <= MOVEMENTS_MAX);
+const _: () = assert!(ADT_EVENTS_PER_ENCOUNTER_MAX <= MOVEMENTS_MAX);
 const _: () =
     assert!(EVICT_AT_ENCOUNTERS < LIVE_ENCOUNTERS_MAX && EVICT_AT_ADT_EVENTS < MOVEMENTS_MAX);
 const _: () = assert!(EVICTION_SCAN_INTERVAL < EVICTION_BATCH_MAX);

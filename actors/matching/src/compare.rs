@@ -8,7 +8,7 @@ use crate::names::{compare_family, compare_given};
 use crate::numbers;
 use crate::verdict::{Rule, Thresholds, Verdict, probability_permille};
 use crate::weights::{
-    FORM_OF_SIBLING, NAME_OF_SIBLING, NUMBER_OF_RELATIVE, NonMatchHypothesis, Surprisal,
+    NAME_VARIANT_OF_SIBLING, NAME_OF_SIBLING, NUMBER_OF_RELATIVE, NonMatchHypothesis, Surprisal,
 };
 
 /// The surprisal (negative log probability) of a change of address between two records, in
@@ -63,7 +63,7 @@ impl Comparison {
     /// Returns whether the records are definitely different people. They are never put in one
     /// group, even if a third record resembles both.
     #[must_use]
-    pub fn keeps_apart(&self) -> bool {
+    pub fn is_definite_non_match(&self) -> bool {
         let by_rule = matches!(self.rule, Some(Rule::Suffixes | Rule::Generations | Rule::Twins));
         (by_rule && self.score < 0)
             || self.score <= DEFINITE_NON_MATCH_SCORE
@@ -207,7 +207,7 @@ fn weigh(seen: &FieldAgreements, others: NonMatchHypothesis) -> (Vec<Evidence>, 
             let other = match (part, agreement) {
                 (Field::Number, _) if related => surprise.strangers.min(NUMBER_OF_RELATIVE),
                 (Field::Given, Agreement::Same) if related => NAME_OF_SIBLING,
-                (Field::Given, Agreement::Variant) if related => FORM_OF_SIBLING,
+                (Field::Given, Agreement::Variant) if related => NAME_VARIANT_OF_SIBLING,
                 _ => surprise.strangers,
             };
             let weight = if others.share(part) { 0 } else { other - surprise.person };

@@ -73,7 +73,7 @@ pub(crate) const NUMBER_OF_RELATIVE: i32 = 1000;
 pub(crate) const NAME_OF_SIBLING: i32 = 1400;
 
 /// The surprisal of siblings having variants of one name, such as sisters called Anna and Anita.
-pub(crate) const FORM_OF_SIBLING: i32 = 1200;
+pub(crate) const NAME_VARIANT_OF_SIBLING: i32 = 1200;
 
 /// The surprisal (negative log probability) of an agreement level, in hundredths of a bit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

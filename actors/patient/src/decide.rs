@@ -28,7 +28,7 @@ mod visit;
 use std::borrow::Cow;
 
 use actors_core::resource::audit_action;
-use actors_core::{AuditNote, Context, Decision, RecordFormat, Rejection};
+use actors_core::{AuditDescription, Context, Decision, RecordFormat, Rejection};
 use merged_parts::Parts;
 use pending_decision::PendingDecision;
 use schema_types::audit::AuditAction;
@@ -82,10 +82,10 @@ pub fn decide(
     context: &Context<'_>,
     command: Command,
 ) -> Result<Decision<Patient>, Rejection> {
-    decide_in_form(state, context, command, RecordFormat::NEWEST)
+    decide_in_format(state, context, command, RecordFormat::NEWEST)
 }
 
-pub(crate) fn decide_in_form(
+pub(crate) fn decide_in_format(
     state: &State,
     context: &Context<'_>,
     command: Command,
@@ -235,34 +235,34 @@ fn decide_notice(draft: &mut PendingDecision<'_>, notice: PatientNotice) -> Deci
     }
 }
 
-pub(crate) fn audit_note(command: &Command) -> AuditNote {
+pub(crate) fn audit_note(command: &Command) -> AuditDescription {
     use AuditAction::{Create, Delete, Execute, Read, Update};
     match command {
-        Command::ApplyAdt(report) => AuditNote::new(Update, report.operation.clone()),
-        Command::Merge { .. } => AuditNote::new(Execute, "merge"),
-        Command::Unmerge { .. } => AuditNote::new(Execute, "unmerge"),
-        Command::RecordObservations(report) => AuditNote::new(Create, report.operation.clone()),
+        Command::ApplyAdt(report) => AuditDescription::new(Update, report.operation.clone()),
+        Command::Merge { .. } => AuditDescription::new(Execute, "merge"),
+        Command::Unmerge { .. } => AuditDescription::new(Execute, "unmerge"),
+        Command::RecordObservations(report) => AuditDescription::new(Create, report.operation.clone()),
         Command::StoreResources { operation, writes } => {
             let modes = writes.iter().map(|write| write.mode);
-            AuditNote::new(audit_action(modes), operation.clone())
+            AuditDescription::new(audit_action(modes), operation.clone())
         }
         Command::ReportWithResources { report, .. } => audit_note(report),
-        Command::AcknowledgeAlert { .. } => AuditNote::new(Execute, "alert-acknowledge"),
-        Command::ResolveAlert { .. } => AuditNote::new(Execute, "alert-resolve"),
-        Command::MuteAlert { .. } => AuditNote::new(Execute, "alert-mute"),
-        Command::UnmuteAlert { .. } => AuditNote::new(Execute, "alert-unmute"),
-        Command::CallTeam { .. } => AuditNote::new(Execute, "alert-call"),
-        Command::ListCalls { .. } => AuditNote::new(Execute, "alert-call-list"),
-        Command::NoteCall { .. } => AuditNote::new(Execute, "alert-told"),
-        Command::Notice(notice) => AuditNote::new(Execute, notice_label(notice)),
-        Command::Timer(Timer::EscalateAlert { .. }) => AuditNote::new(Execute, "timer-alert"),
-        Command::Timer(Timer::LookForResults { .. }) => AuditNote::new(Execute, "timer-monitoring"),
-        Command::Read(read) => AuditNote::new(Read, reads::operation(read)),
+        Command::AcknowledgeAlert { .. } => AuditDescription::new(Execute, "alert-acknowledge"),
+        Command::ResolveAlert { .. } => AuditDescription::new(Execute, "alert-resolve"),
+        Command::MuteAlert { .. } => AuditDescription::new(Execute, "alert-mute"),
+        Command::UnmuteAlert { .. } => AuditDescription::new(Execute, "alert-unmute"),
+        Command::CallTeam { .. } => AuditDescription::new(Execute, "alert-call"),
+        Command::ListCalls { .. } => AuditDescription::new(Execute, "alert-call-list"),
+        Command::NoteCall { .. } => AuditDescription::new(Execute, "alert-told"),
+        Command::Notice(notice) => AuditDescription::new(Execute, notice_label(notice)),
+        Command::Timer(Timer::EscalateAlert { .. }) => AuditDescription::new(Execute, "timer-alert"),
+        Command::Timer(Timer::LookForResults { .. }) => AuditDescription::new(Execute, "timer-monitoring"),
+        Command::Read(read) => AuditDescription::new(Read, reads::operation(read)),
         Command::Correct(command) => {
-            AuditNote::new(Execute, crate::corrections::operation(command.correction.kind))
+            AuditDescription::new(Execute, crate::corrections::operation(command.correction.kind))
         }
-        Command::Erase => AuditNote::new(Delete, actors_core::ERASE),
-        Command::TellApart { .. } => AuditNote::new(Execute, "tell-apart"),
+        Command::Erase => AuditDescription::new(Delete, actors_core::ERASE),
+        Command::TellApart { .. } => AuditDescription::new(Execute, "tell-apart"),
     }
 }
 

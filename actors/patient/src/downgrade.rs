@@ -12,9 +12,9 @@ use crate::resource_write::ResourceWrite;
 ///
 /// # Errors
 /// Returns a description of the feature that the version cannot express.
-pub(crate) fn put_in_form(command: &mut Command, form: RecordFormat) -> Result<(), &'static str> {
+pub(crate) fn convert_to_format(command: &mut Command, form: RecordFormat) -> Result<(), &'static str> {
     if let Command::ReportWithResources { report, .. } = command {
-        put_in_form(report, form)?;
+        convert_to_format(report, form)?;
     }
     if let Command::StoreResources { writes, .. } | Command::ReportWithResources { writes, .. } =
         command

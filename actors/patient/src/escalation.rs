@@ -11,7 +11,7 @@ use schema_types::patient::{
 use schema_types::score::ScoreModel;
 use schema_types::time::{MICROS_PER_MINUTE, Timestamp};
 
-use crate::limits::{CALLS_MAX, ESCALATIONS_MAX, WARNING_PACE, WORSE_POINTS, escalation_micros};
+use crate::limits::{CALLS_MAX, ESCALATIONS_MAX, WARNING_DELAY_FACTOR, WORSE_POINTS, escalation_micros};
 
 /// The next action for an unacknowledged alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub(crate) fn escalation_timeout(
     let next = alert.call_list.get(step_index(escalations).saturating_add(1))?;
     let minutes = i64::from(next.after_minutes.saturating_sub(this.after_minutes));
     let pace = match severity {
-        Severity::Warning => WARNING_PACE,
+        Severity::Warning => WARNING_DELAY_FACTOR,
         Severity::Critical => 1,
     };
     Some(minutes * MICROS_PER_MINUTE * pace)

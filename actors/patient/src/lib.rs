@@ -127,17 +127,17 @@ impl Entity for Patient {
         decide::decide(state, context, command)
     }
 
-    fn decide_in_form(
+    fn decide_in_format(
         state: &State,
         context: &Context<'_>,
         command: Command,
         form: RecordFormat,
     ) -> Result<Decision<Self>, Rejection> {
-        decide::decide_in_form(state, context, command, form)
+        decide::decide_in_format(state, context, command, form)
     }
 
-    fn put_in_form(command: &mut Command, form: RecordFormat) -> Result<(), Rejection> {
-        downgrade::put_in_form(command, form).map_err(|what| {
+    fn convert_to_format(command: &mut Command, form: RecordFormat) -> Result<(), Rejection> {
+        downgrade::convert_to_format(command, form).map_err(|what| {
             let reason = format!("{what} are unavailable until the cluster upgrade is finished");
             Rejection::invalid(ErrorCode::ClusterRefused, reason, decide::audit_note(command))
         })
@@ -182,7 +182,7 @@ impl Entity for Patient {
         live::row(entity, state)
     }
 
-    const HAS_MOMENTS: bool = true;
+    const HAS_TIME_INDEX: bool = true;
 
     fn moments(event: &Event, recorded_at: Timestamp, found: &mut dyn FnMut(Timestamp, bool)) {
         effective_time::for_each_effective_time(event, recorded_at, found);

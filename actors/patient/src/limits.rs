@@ -88,7 +88,7 @@ pub const ESCALATION_MICROS_WARNING: i64 = 30 * MICROS_PER_MINUTE;
 pub const ESCALATIONS_MAX: u32 = 3;
 /// The factor by which a warning waits longer than a critical alert before each step of a call
 /// list.
-pub const WARNING_PACE: i64 = ESCALATION_MICROS_WARNING / ESCALATION_MICROS_CRITICAL;
+pub const WARNING_DELAY_FACTOR: i64 = ESCALATION_MICROS_WARNING / ESCALATION_MICROS_CRITICAL;
 /// Maximum number of steps in a call list.
 pub const CALL_STEPS_MAX: usize = 12;
 /// Maximum number of characters in a name or role on a call list.

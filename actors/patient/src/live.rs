@@ -35,7 +35,7 @@ pub fn row(_entity: &EntityId, state: &State) -> Option<Vec<u8>> {
 /// the other merged records. Returns `None` if the stored row can be used instead. The stored row
 /// cannot reflect such labels, because it depends only on the record's own journal.
 #[must_use]
-pub fn row_of_merge(state: &State) -> Option<Vec<u8>> {
+pub fn survivor_row(state: &State) -> Option<Vec<u8>> {
     let has_labels = state.merge_marks.0.as_ref().is_some_and(|merge| !merge.labelled.is_empty());
     (has_labels && !state.links.is_empty())
         .then(|| row_without(state, &Withheld::of_parts(state, true)))

@@ -40,7 +40,7 @@ pub use cluster::remote;
 pub use cluster::shard_lifecycle::ShardGrant;
 pub use commit::admission::Urgency;
 pub use commit::audit_log::head_interval_leaves;
-pub use commit::form_barrier::CommonForm;
+pub use commit::form_barrier::CommonFormatFn;
 pub use commit::unit::Precondition;
 pub use config::RuntimeConfig;
 pub use entity::access::AccessRequest;

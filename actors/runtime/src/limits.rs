@@ -9,15 +9,15 @@ pub const COMMIT_QUEUE_UNITS_MAX: usize = 32_768;
 /// The maximum number of units in one transaction.
 pub const BATCH_UNITS_MAX: usize = 4_096;
 /// The total size of mutations, in bytes, at which a batch is closed.
-pub const BATCH_BYTES_WANTED_MAX: usize = 1_000_000;
+pub const BATCH_BYTES_TARGET: usize = 1_000_000;
 /// The maximum number of concurrent reads of one kind while a batch is prepared.
 pub const BATCH_READS_AT_ONCE_MAX: usize = 256;
 /// A batch reads the owner rows of its shards with a single range read if that range has at most
 /// this many rows for each row needed.
-pub const OWNERS_READ_ALONG_MAX: usize = 16;
+pub const OWNER_READ_AMPLIFICATION_MAX: usize = 16;
 /// The target commit time for one batch, in microseconds. It applies only if smaller batches
 /// complete sooner.
-pub const BATCH_MICROS_WANTED_MAX: u64 = 25_000;
+pub const BATCH_MICROS_TARGET: u64 = 25_000;
 /// The time for which the measured cost of a batch size remains valid, in microseconds.
 pub const BATCH_COST_AGE_MICROS_MAX: u64 = 10_000_000;
 /// The size in bytes above which bodies are written before the atomic commit that refers to them.
@@ -58,7 +58,7 @@ pub const REATTRIBUTION_VALUES_MAX: usize = 512;
 /// The number of journal bytes after which a reattribution step stops reading.
 pub const REATTRIBUTION_BYTES_MAX: usize = 1 << 20;
 /// The maximum number of timers fired per shard and iteration.
-pub const TIMERS_PER_TURN_MAX: usize = 256;
+pub const TIMERS_PER_POLL_MAX: usize = 256;
 /// The interval at which a node with a full store probes for free space, in milliseconds.
 pub const FREE_SPACE_PROBE_MS: u64 = 1_000;
 /// The capacity of the passivator's eviction queue. Entities that do not fit are found by its
@@ -68,7 +68,7 @@ pub const PASSIVATION_QUEUE_MAX: usize = 4_096;
 pub const PAGE_ITEMS_MAX: usize = 1_000;
 /// The maximum number of events replayed to reconstruct the reply to a duplicate command. If more
 /// are needed, the duplicate is reported without a reply.
-pub const REPEAT_EVENTS_MAX: u64 = 4_096;
+pub const DUPLICATE_REPLAY_EVENTS_MAX: u64 = 4_096;
 /// The maximum number of journal rows read for one timeline or replay request.
 pub const REPLAY_ROWS_MAX: usize = 1_000_000;
 /// The maximum length in bytes of a source, command id, principal, purpose or operation.
@@ -113,12 +113,12 @@ pub const PASSIVATION_EVENTS_MAX: u32 = 32;
 pub const CANDIDATE_SHARE_DIVISOR: u64 = 16;
 /// The interval at which the passivator scans for idle entities when no capacity is needed, in
 /// milliseconds.
-pub const PASSIVATION_TURN_MS: u64 = 250;
+pub const PASSIVATION_INTERVAL_MS: u64 = 250;
 /// The delay before the passivator retries after failing to free enough capacity, in milliseconds.
 pub const PASSIVATION_PAUSE_MS: u64 = 10;
 /// The number of iterations in which the passivator scans all resident entities once, subject to
 /// the limit per iteration.
-pub const SWEEP_TURNS: usize = 16;
+pub const SWEEP_ITERATIONS: usize = 16;
 /// The maximum number of entities that the passivator scans in one iteration.
 pub const SWEEP_SLOTS_MAX: usize = 4_096;
 /// The divisor that gives the margin by which resident entities may exceed their target before
@@ -138,9 +138,9 @@ pub const STATE_CACHE_PARTITIONS: usize = 16;
 /// The capacity of the channel that reports lost shards. It equals the number of possible shards.
 pub const SHARDS_LOST_MAX: usize = 1 << 16;
 /// The initial backoff before retrying a command for a moving shard, in milliseconds.
-pub const FORWARD_PAUSE_MS: u64 = 2;
+pub const FORWARD_BACKOFF_MS: u64 = 2;
 /// The maximum backoff for such retries, in milliseconds.
-pub const FORWARD_PAUSE_MS_MAX: u64 = 100;
+pub const FORWARD_BACKOFF_MS_MAX: u64 = 100;
 /// The interval at which a closing shard checks whether its remaining commands have completed, in
 /// milliseconds.
 pub const CLOSE_PAUSE_MS: u64 = 5;
@@ -184,5 +184,5 @@ const _: () = assert!(GROUP_BYTES_MAX < actors_store::limits::TRANSACTION_BYTES_
 const _: () = assert!(NODE_IN_FLIGHT_MAX < COMMIT_QUEUE_UNITS_MAX);
 const _: () = assert!(VALUE_INLINE_BYTES_MAX < actors_store::limits::VALUE_BYTES_MAX);
 const _: () = assert!(
-    UNIT_INLINE_BYTES_MAX + BATCH_BYTES_WANTED_MAX < actors_store::limits::TRANSACTION_BYTES_MAX
+    UNIT_INLINE_BYTES_MAX + BATCH_BYTES_TARGET < actors_store::limits::TRANSACTION_BYTES_MAX
 );

@@ -34,7 +34,7 @@ pub trait Host: Send + Sync {
     /// Returns whether this node serves the entity's shard.
     fn has_shard_of(&self, entity: &EntityId) -> bool;
     /// Records a newer generation of the time index.
-    fn note_generation(&self, number: u64);
+    fn record_generation(&self, number: u64);
 }
 
 /// Returns the representation of an entity used in keys.

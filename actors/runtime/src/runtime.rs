@@ -34,7 +34,7 @@ use crate::commit::admission::{self, Admission};
 use crate::commit::audit_log::AuditLogs;
 use crate::commit::committer::{self, CommitterParts};
 use crate::commit::core::Core;
-use crate::commit::form_barrier::{CommonForm, FormBarrier};
+use crate::commit::form_barrier::{CommonFormatFn, FormatBarrier};
 use crate::commit::head_keys::HeadKeys;
 use crate::commit::marks::Marks;
 use crate::commit::outbox_queue::{self, OutboxLanes};
@@ -106,7 +106,7 @@ impl Runtime {
             committer,
             outbox,
             generation,
-            barrier: FormBarrier::default(),
+            barrier: FormatBarrier::default(),
         });
         let logs = AuditLogs::new(Arc::clone(&head_keys));
         let parts = committer_parts(&core, logs, lost, incarnation);
@@ -204,7 +204,7 @@ impl Runtime {
 
     /// Restricts writes to the format version that `common` reports as readable by all nodes
     /// (UPG-1). Call this once.
-    pub fn set_common_format_version(&self, common: CommonForm) {
+    pub fn set_common_format_version(&self, common: CommonFormatFn) {
         self.node.core.barrier.set_common_version(common);
     }
 
@@ -251,7 +251,7 @@ impl Host for Runtime {
         self.node.core.shard_of(entity).is_ok()
     }
 
-    fn note_generation(&self, number: u64) {
+    fn record_generation(&self, number: u64) {
         self.node.core.generation.note(number);
     }
 }

@@ -12,7 +12,7 @@ use crate::mutation::{KeyRange, prefix_end};
 use crate::tuple::{TupleError, TupleReader, TupleWriter};
 
 pub use family::Family;
-pub use time_index::{MomentPart, moment, moments, parse_moment};
+pub use time_index::{TimeIndexEntryKind, moment, moments, parse_time_index_key};
 
 /// A borrowed entity identifier, as encoded in keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -46,14 +46,14 @@ fn sequences_sort_by_number() {
 fn time_index_keys_sort_by_time_then_sequence() {
     let who = entity(7, "p");
     let places = [(i64::MIN, 1), (-5, 9), (-5, 256), (0, 0), (1, 3), (i64::MAX, 1)];
-    for part in [MomentPart::Row, MomentPart::Block] {
+    for part in [TimeIndexEntryKind::Row, TimeIndexEntryKind::Block] {
         for pair in places.windows(2) {
             assert!(moment(who, part, pair[0]) < moment(who, part, pair[1]), "{pair:?}");
-            assert_eq!(parse_moment(&moment(who, part, pair[0])), Ok(pair[0]));
+            assert_eq!(parse_time_index_key(&moment(who, part, pair[0])), Ok(pair[0]));
             assert!(moments(who, part).contains(&moment(who, part, pair[0])));
         }
     }
-    assert!(!moments(who, MomentPart::Row).intersects(&moments(who, MomentPart::Block)));
+    assert!(!moments(who, TimeIndexEntryKind::Row).intersects(&moments(who, TimeIndexEntryKind::Block)));
 }
 
 #[test]

@@ -14,7 +14,7 @@ use thiserror::Error;
 
 use self::backtest::ForecastBacktest;
 use self::spread::{LEVEL_80, LEVEL_95, Spread};
-use crate::limits::{HORIZON_MAX, VALUES_KNOWN_MIN, VALUES_LEARNED_MAX};
+use crate::limits::{HORIZON_MAX, NON_MISSING_VALUES_MIN, TRAINING_VALUES_MAX};
 use crate::series::Series;
 
 /// A forecasting method.
@@ -41,7 +41,7 @@ pub enum Method {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ForecastError {
     /// The series has too few values.
-    #[error("a forecast needs at least {VALUES_KNOWN_MIN} values, but the series has {known}")]
+    #[error("a forecast needs at least {NON_MISSING_VALUES_MIN} values, but the series has {known}")]
     TooShort {
         /// The number of non-missing values.
         known: usize,
@@ -106,12 +106,12 @@ struct TrainingData<'a> {
 impl<'a> TrainingData<'a> {
     fn from(series: &'a Series) -> Result<Self, ForecastError> {
         let all = series.values();
-        let values = &all[all.len().saturating_sub(VALUES_LEARNED_MAX)..];
+        let values = &all[all.len().saturating_sub(TRAINING_VALUES_MAX)..];
         // Skip leading gaps, which would otherwise count towards the number of observed seasons.
         let from = values.iter().position(Option::is_some).unwrap_or(values.len());
         let values = &values[from..];
         let known = values.iter().flatten().count();
-        if known < VALUES_KNOWN_MIN {
+        if known < NON_MISSING_VALUES_MIN {
             return Err(ForecastError::TooShort { known });
         }
         let season = series.step().period();
@@ -123,7 +123,7 @@ impl<'a> TrainingData<'a> {
     /// one season, is only used for training.
     fn backtest_start(self) -> usize {
         let count = self.values.len();
-        (count / 2).max(self.period).min(count - VALUES_KNOWN_MIN / 2)
+        (count / 2).max(self.period).min(count - NON_MISSING_VALUES_MIN / 2)
     }
 }
 

@@ -5,11 +5,11 @@ pub const VALUES_MAX: usize = 100_000;
 
 /// Maximum number of recent values used to fit a forecast (five years of daily values). Older
 /// values cost time and add little information about the next weeks.
-pub const VALUES_LEARNED_MAX: usize = 2_000;
+pub const TRAINING_VALUES_MAX: usize = 2_000;
 
 /// Minimum number of non-missing values for a forecast. With fewer, the random variation cannot be
 /// estimated.
-pub const VALUES_KNOWN_MIN: usize = 8;
+pub const NON_MISSING_VALUES_MIN: usize = 8;
 
 /// Maximum forecast horizon in steps (one year of daily values).
 pub const HORIZON_MAX: usize = 366;
@@ -36,4 +36,4 @@ pub const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum number of areas, and therefore series, in one file.
 pub const SERIES_MAX: usize = 10_000;
 
-const _: () = assert!(VALUES_LEARNED_MAX <= VALUES_MAX);
+const _: () = assert!(TRAINING_VALUES_MAX <= VALUES_MAX);

@@ -34,7 +34,7 @@ pub const AUDIT_HEAD_BYTES_MAX: usize = 1_024;
 /// envelope.
 pub const PROPOSAL_BYTES_MAX: usize = 2 * POLICY_BYTES_MAX + 12_288;
 /// Maximum number of nodes listed in one rejection.
-pub const NODES_NAMED_MAX: usize = 8;
+pub const NODES_LISTED_MAX: usize = 8;
 /// Minimum lease duration, in milliseconds.
 pub const LEASE_MS_MIN: u64 = 200;
 /// Maximum lease duration, in milliseconds.

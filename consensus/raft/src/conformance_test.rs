@@ -46,20 +46,20 @@ impl Machine for Nothing {
 /// never does and our log rejects. It also leaves a gap between entries in one case. This wrapper
 /// purges such a log up to its first index, hides that purge from the suite, and fills the gap.
 #[derive(Clone)]
-struct BeginsAnywhere {
+struct AnyStartIndexLog {
     store: LogStore,
     hidden: Option<LogId<u64>>,
     /// The log id reported in place of the hidden purge, once the suite itself has purged that far.
     shown_as: Option<LogId<u64>>,
 }
 
-impl BeginsAnywhere {
+impl AnyStartIndexLog {
     fn shown(&self, id: Option<LogId<u64>>) -> Option<LogId<u64>> {
         if id == self.hidden { self.shown_as } else { id }
     }
 }
 
-impl RaftLogReader<TypeConfig> for BeginsAnywhere {
+impl RaftLogReader<TypeConfig> for AnyStartIndexLog {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -68,7 +68,7 @@ impl RaftLogReader<TypeConfig> for BeginsAnywhere {
     }
 }
 
-impl RaftLogStorage<TypeConfig> for BeginsAnywhere {
+impl RaftLogStorage<TypeConfig> for AnyStartIndexLog {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError<u64>> {
@@ -140,7 +140,7 @@ impl RaftLogStorage<TypeConfig> for BeginsAnywhere {
 
 struct Builder;
 
-fn build() -> Result<(BeginsAnywhere, StateMachine), SpawnError> {
+fn build() -> Result<(AnyStartIndexLog, StateMachine), SpawnError> {
     let fake = FakeDisk::new(1);
     let directory = Path::new("/raft");
     fake.create_dir(directory).unwrap();
@@ -164,17 +164,17 @@ fn build() -> Result<(BeginsAnywhere, StateMachine), SpawnError> {
         applied: Arc::new(watch::Sender::new(0)),
     };
     let machine = StateMachine::open(parts, None).unwrap();
-    Ok((BeginsAnywhere { store, hidden: None, shown_as: None }, machine))
+    Ok((AnyStartIndexLog { store, hidden: None, shown_as: None }, machine))
 }
 
-impl StoreBuilder<TypeConfig, BeginsAnywhere, StateMachine> for Builder {
-    async fn build(&self) -> Result<((), BeginsAnywhere, StateMachine), StorageError<u64>> {
+impl StoreBuilder<TypeConfig, AnyStartIndexLog, StateMachine> for Builder {
+    async fn build(&self) -> Result<((), AnyStartIndexLog, StateMachine), StorageError<u64>> {
         let (store, machine) = build().unwrap();
         Ok(((), store, machine))
     }
 }
 
-type Ours = Suite<TypeConfig, BeginsAnywhere, StateMachine, Builder, ()>;
+type Ours = Suite<TypeConfig, AnyStartIndexLog, StateMachine, Builder, ()>;
 
 /// Generates one test for each named case of the suite.
 macro_rules! suite {

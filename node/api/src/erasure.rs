@@ -226,7 +226,7 @@ async fn run(
 ) -> Result<(), ApiError> {
     match task {
         Task::Answers => {
-            erased::note_erasure(gateway, patient).await?;
+            erased::record_erasure_time(gateway, patient).await?;
             report.add_any(EXPORTS, node_fhir::bulk::erasure::erase(gateway, patient).await?);
         }
         Task::Resource(target) => {

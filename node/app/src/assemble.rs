@@ -31,7 +31,7 @@ use crate::config::NodeConfig;
 use crate::environment::Environment;
 use crate::error::NodeError;
 use crate::foundation::Foundation;
-use crate::hooks::HookDial;
+use crate::hooks::OutboundDialer;
 use crate::listeners::{Listeners, OptionalListener};
 use crate::paging::Paging;
 use crate::sealing::maintain_keys;
@@ -281,7 +281,7 @@ impl Node {
         let paging = Paging::new(config.paging.clone(), environment, &self.gateway, cluster);
         self.servers.push(tokio::spawn(paging.run(self.stopping.subscribe())));
         let (tls, receivers) = (config.hooks_tls.clone(), config.receivers_tls.clone());
-        let dial = HookDial::new(Arc::clone(&environment.network), tls, receivers);
+        let dial = OutboundDialer::new(Arc::clone(&environment.network), tls, receivers);
         let (gateway, stopping) = (self.gateway.clone(), self.stopping.subscribe());
         let telling = subscriptions::run(gateway, Arc::new(dial), stopping);
         self.servers.push(tokio::spawn(telling));

@@ -49,7 +49,7 @@ fn rows(disk: &dyn Disk, data: &Path) -> Result<Vec<SignedTreeHead>, NodeError> 
         Err(error) => return Err(error.into()),
     };
     let mut heads = Vec::new();
-    let mut row = [0; SignedTreeHead::ENCODED_ALONE_BYTES];
+    let mut row = [0; SignedTreeHead::ENCODED_UNBATCHED_BYTES];
     let mut offset = 0;
     while file.read_at(offset, &mut row)? == row.len() {
         heads.extend(SignedTreeHead::decode(&row));
@@ -59,7 +59,7 @@ fn rows(disk: &dyn Disk, data: &Path) -> Result<Vec<SignedTreeHead>, NodeError> 
 }
 
 fn row_bytes() -> u64 {
-    u64::try_from(SignedTreeHead::ENCODED_ALONE_BYTES).unwrap_or(u64::MAX)
+    u64::try_from(SignedTreeHead::ENCODED_UNBATCHED_BYTES).unwrap_or(u64::MAX)
 }
 
 /// Appends heads to the anchor file.

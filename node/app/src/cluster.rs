@@ -40,7 +40,7 @@ mod router;
 mod upgrade;
 
 pub use crate::error::ClusterError;
-pub use config::{ClusterConfig, Drill, InProcessJoin, Join, JoinError, Membership, StepMoment};
+pub use config::{ClusterConfig, Drill, InProcessJoin, Join, JoinError, Membership, StepPhase};
 pub use consensus_control::{Step, Timeouts};
 pub(crate) use governance::Governance;
 pub(crate) use identity::{Identity, load_or_create};

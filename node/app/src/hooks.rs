@@ -7,19 +7,19 @@ use std::sync::Arc;
 
 use node_client::tls::{TlsConfig, believes_nobody, shake_hands};
 use node_gateway::receiver::Receiver;
-use node_gateway::webhook_target::HookTarget;
+use node_gateway::webhook_target::WebhookTarget;
 use node_outbound::post::Dial;
 use schema_env::Network;
 use schema_env::net::{BoxedDuplex, NetFuture};
 
 /// Opens connections to subscription endpoints and HL7 v2 receivers.
-pub(crate) struct HookDial {
+pub(crate) struct OutboundDialer {
     network: Arc<dyn Network>,
     tls: Arc<TlsConfig>,
     receivers: BTreeMap<String, Arc<TlsConfig>>,
 }
 
-impl HookDial {
+impl OutboundDialer {
     /// Creates a dialler that trusts only the certificates configured by the operator.
     pub(crate) fn new(
         network: Arc<dyn Network>,
@@ -29,7 +29,7 @@ impl HookDial {
         Self { network, tls: tls.unwrap_or_else(|| Arc::new(believes_nobody())), receivers }
     }
 
-    async fn connect(&self, target: &HookTarget) -> io::Result<BoxedDuplex> {
+    async fn connect(&self, target: &WebhookTarget) -> io::Result<BoxedDuplex> {
         let stream = self.network.connect(&target.address).await?;
         if !target.is_tls {
             return Ok(Box::new(stream));
@@ -47,8 +47,8 @@ impl HookDial {
     }
 }
 
-impl Dial for HookDial {
-    fn dial<'a>(&'a self, target: &'a HookTarget) -> NetFuture<'a, BoxedDuplex> {
+impl Dial for OutboundDialer {
+    fn dial<'a>(&'a self, target: &'a WebhookTarget) -> NetFuture<'a, BoxedDuplex> {
         Box::pin(self.connect(target))
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use node_gateway::context::Gateway;
 use node_gateway::error::ApiError;
-use node_lake::cdc::{Harvester, LakeLayout, LakeRefresher, Reconciler, refresh_channel};
+use node_lake::cdc::{LakeWriter, LakeLayout, LakeRefresher, Reconciler, refresh_channel};
 use node_lake::copy::Copier;
 use node_lake::error::LakeError;
 use node_lake::files::Files;
@@ -68,7 +68,7 @@ pub(crate) fn writer(
     job.register(Arc::new(LakeCheck(check)));
     let task = tokio::spawn(async move {
         loop {
-            match Harvester::open(gateway.clone(), places.clone(), history_hours).await {
+            match LakeWriter::open(gateway.clone(), places.clone(), history_hours).await {
                 Ok(harvester) => {
                     opened.send_replace(Some(Ok(Arc::new(Reconciler::new(&harvester, own)))));
                     let stopped = async move { drop(stopping.wait_for(|stop| *stop).await) };

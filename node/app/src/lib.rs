@@ -39,7 +39,7 @@ pub use layout::DirectoryKind;
 pub use node_gateway::error::status_of;
 pub use node_gateway::feed_health;
 pub use node_gateway::receiver::{Receiver, ReceiverFilter};
-pub use node_gateway::webhook_target::HookRules;
+pub use node_gateway::webhook_target::WebhookAllowlist;
 pub use node_outbound::hl7::RECEIVERS_MAX;
 pub use node_rest::ProcessingRegister;
 pub use node_rest::proxies::Network;

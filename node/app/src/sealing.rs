@@ -8,7 +8,7 @@ use std::time::Duration;
 use actors_store::{Snapshot, Store};
 use node_store_sealed::{
     Copies, FileRoot, KeyringLocation, OfflineInspection, RootError, RootKey, SealError,
-    SealedStore, SealingEnvironment, StoreCondition, condition, mark_as_plaintext,
+    SealedStore, SealingEnvironment, EncryptionState, condition, mark_as_plaintext,
 };
 use schema_env::{Disk, DiskError, OpenMode, Rng};
 use tokio::sync::watch;
@@ -74,7 +74,7 @@ pub async fn open_shared(
     rng: &Arc<dyn Rng>,
     root: Option<&GivenRoot>,
 ) -> Result<OpenedStore, SealError> {
-    if root.is_none() && condition(&*store).await? == StoreCondition::New {
+    if root.is_none() && condition(&*store).await? == EncryptionState::New {
         mark_as_plaintext(&*store).await?;
     }
     open_with(store, rng, KeyringLocation::Store, root).await
@@ -87,19 +87,19 @@ async fn open_with(
     root: Option<&GivenRoot>,
 ) -> Result<OpenedStore, SealError> {
     match (condition(&*store).await?, root) {
-        (StoreCondition::Sealed, None) => {
+        (EncryptionState::Sealed, None) => {
             Err(RootError::Missing { name: "(none was specified)".to_owned() }.into())
         }
-        (StoreCondition::New | StoreCondition::Sealed, Some(root)) => {
+        (EncryptionState::New | EncryptionState::Sealed, Some(root)) => {
             let outside =
                 SealingEnvironment { rng: Arc::clone(rng), root: Arc::clone(&root.0), keyring };
             let sealed = SealedStore::open(store, outside).await?;
             Ok(OpenedStore { port: Arc::new(sealed.clone()), sealed: Some(sealed) })
         }
-        (StoreCondition::New | StoreCondition::Plain, None) => {
+        (EncryptionState::New | EncryptionState::Plain, None) => {
             Ok(OpenedStore { port: store, sealed: None })
         }
-        (StoreCondition::Plain, Some(_)) => {
+        (EncryptionState::Plain, Some(_)) => {
             tracing::warn!(
                 "the store was created without encryption and remains in plain text; only a new \
                  data directory or a new store in FoundationDB is encrypted"

@@ -103,14 +103,14 @@ mod tests {
     use std::sync::Arc;
 
     use schema_env::fake::{ManualClock, SeededRng};
-    use schema_env::trace::{Label, TraceParts};
+    use schema_env::trace::{Label, TracerConfig};
 
     use super::*;
 
     #[test]
     fn span_is_encoded_as_otlp_json() {
         let clock = Arc::new(ManualClock::new(1_780_315_200_000_000));
-        let parts = TraceParts {
+        let parts = TracerConfig {
             clock: clock.clone(),
             rng: Arc::new(SeededRng::new(1)),
             traces_per_million: 0,

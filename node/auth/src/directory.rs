@@ -340,7 +340,7 @@ impl Account {
 
     /// Returns the account with a new secret for one-time codes.
     #[must_use]
-    pub fn with_new_codes(self, rng: &dyn Rng) -> Self {
+    pub fn with_new_totp_secret(self, rng: &dyn Rng) -> Self {
         let mut secret = [0; CODE_SECRET_BYTES];
         rng.fill(&mut secret);
         Self { codes: Secret::Raw(secret.to_vec()).to_encoded().to_string(), ..self }

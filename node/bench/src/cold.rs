@@ -97,14 +97,14 @@ pub async fn memory(world: &World, plan: &Plan) -> Result<Report, BenchError> {
     prepare(world, &data, plan.patients, 0, false).await?;
     let empty = Folder::temporary()?;
     let node = ServedNode::start(&world.medulla, &empty.data(), clock, &none).await?;
-    let without = quiet_bytes(&node).await?;
+    let without = idle_memory_bytes(&node).await?;
     drop(node);
     let node = ServedNode::start(&world.medulla, &data, clock, &none).await?;
     let answered = time_to_first_response(world, &node).await?;
-    let asleep = quiet_bytes(&node).await?;
+    let asleep = idle_memory_bytes(&node).await?;
     let before = (metric(&node, ACTIVATED).await?, metric(&node, OVERLAY).await?);
     let woken = wake(world, &node, plan.patients.min(ACTIVATED_MAX)).await?;
-    let awake = quiet_bytes(&node).await?;
+    let awake = idle_memory_bytes(&node).await?;
     let count = metric(&node, ACTIVATED).await?.saturating_sub(before.0);
     // Subtract the audit records: each read added one, and it remains in memory until the next
     // checkpoint.
@@ -131,7 +131,7 @@ const OVERLAY: &str = "medulla_store_overlay_bytes";
 
 /// Returns the node's memory use once it has finished its background work, such as message delivery
 /// and the checkpoint after recovery.
-async fn quiet_bytes(node: &ServedNode) -> Result<u64, BenchError> {
+async fn idle_memory_bytes(node: &ServedNode) -> Result<u64, BenchError> {
     let mut before = None;
     for _ in 0..POLLS_MAX {
         tokio::time::sleep(Duration::from_millis(QUIET_MS)).await;

@@ -29,7 +29,7 @@ const VIEWERS: u64 = 100;
 /// The number of open pages while CPU use is measured.
 const OPEN_PAGES: u64 = 1_000;
 /// The number of vital signs sent per second.
-const VITALS_A_SECOND: u64 = 10;
+const VITALS_PER_SECOND: u64 = 10;
 /// The pages that are requested in rotation.
 const PAGES: [&str; 8] = [
     "/console/",
@@ -113,7 +113,7 @@ impl Site {
     async fn send_vitals(self) {
         let mut connection = None;
         for turn in 0_u64.. {
-            tokio::time::sleep(Duration::from_millis(1_000 / VITALS_A_SECOND)).await;
+            tokio::time::sleep(Duration::from_millis(1_000 / VITALS_PER_SECOND)).await;
             let patient = turn % self.patients;
             // A lost connection is reopened. Lost requests do not matter, because they only
             // generate load.

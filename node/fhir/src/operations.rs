@@ -17,12 +17,12 @@ const SYSTEM: [(&str, &str); 3] = [
     ("graphql", "http://hl7.org/fhir/OperationDefinition/Resource-graphql"),
 ];
 /// Operations available on every resource type: name and definition URL.
-const OF_ALL: [(&str, &str); 2] = [
+const ALL_TYPE_OPERATIONS: [(&str, &str); 2] = [
     ("graphql", "http://hl7.org/fhir/OperationDefinition/Resource-graphql"),
     ("validate", "http://hl7.org/fhir/OperationDefinition/Resource-validate"),
 ];
 /// Operations specific to one resource type: type, name and definition URL.
-const OF_TYPES: [(&str, &str, &str); 10] = [
+const TYPE_OPERATIONS: [(&str, &str, &str); 10] = [
     ("Composition", "document", "http://hl7.org/fhir/OperationDefinition/Composition-document"),
     ("Encounter", "attend", "urn:medulla:OperationDefinition:Encounter-attend"),
     ("Encounter", "everything", "http://hl7.org/fhir/OperationDefinition/Encounter-everything"),
@@ -54,8 +54,8 @@ pub(crate) fn announce(statement: &mut Value) {
     SYSTEM.iter().for_each(|(name, definition)| add(rest, name, definition));
     for resource in rest["resource"].as_array_mut().into_iter().flatten() {
         let of = resource["type"].as_str().unwrap_or_default().to_owned();
-        OF_ALL.iter().for_each(|(name, definition)| add(resource, name, definition));
-        let own = OF_TYPES.iter().filter(|(known, _, _)| *known == of);
+        ALL_TYPE_OPERATIONS.iter().for_each(|(name, definition)| add(resource, name, definition));
+        let own = TYPE_OPERATIONS.iter().filter(|(known, _, _)| *known == of);
         own.for_each(|(_, name, definition)| add(resource, name, definition));
     }
 }

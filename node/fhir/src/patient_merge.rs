@@ -17,7 +17,7 @@ use node_repository::read::read;
 use node_rest::Routes;
 use node_rest::access::read_write_body;
 use node_rest::app::App;
-use node_rest::merge::join_posted;
+use node_rest::merge::merge_from_body;
 use node_rest::request::RequestHead;
 use schema_fhir::Reference;
 use schema_fhir::outcome::{IssueSeverity, message};
@@ -175,7 +175,7 @@ async fn merge_or_unmerge(
         // Both patients must exist and be readable by the caller.
         read(gateway, &head.caller, key("Patient", &source)?, None).await?;
     } else {
-        Box::pin(join_posted(app, head, &posted, &target, joins)).await?;
+        Box::pin(merge_from_body(app, head, &posted, &target, joins)).await?;
     }
     let result = read(gateway, &head.caller, key("Patient", &target)?, None).await?.resource;
     let outcome = message(words, "informational", IssueSeverity::Information);

@@ -14,7 +14,7 @@ use node_gateway::context::{Caller, Gateway, Origin};
 use node_gateway::error::ApiError;
 use node_gateway::waveforms::Waveforms;
 use node_repository::device::attribution::{
-    Delay, NamedPatient, check_patients, is_undated_repeat,
+    Delay, NamedPatient, check_patients, is_undated_duplicate,
 };
 use node_repository::device::write_access::DeviceWrite;
 use schema_conversion::{Format, SkippedItem};
@@ -122,7 +122,7 @@ pub async fn ingest_batch(
         observations(gateway, &device, &list[..], is_named, message.part, &summary)?;
     if message.device_time.is_none()
         && received.delay != Delay::None
-        && Box::pin(is_undated_repeat(gateway, &device, digest, is_named, received.delay)).await?
+        && Box::pin(is_undated_duplicate(gateway, &device, digest, is_named, received.delay)).await?
     {
         return Ok(IngestedMessage { is_repeat: true, observations: Vec::new(), recorded: None });
     }

@@ -17,7 +17,7 @@ const HOURS_BASELINE_DAYS_MIN: usize = 20;
 /// The maximum gap between two usual hours that belong to the same shift.
 const SHIFT_GAP_HOURS_MAX: usize = 6;
 /// A count is anomalous if it exceeds this multiple of the user's 90th percentile.
-const TIMES_HIGH: u32 = 2;
+const ANOMALY_FACTOR: u32 = 2;
 
 /// The minimum counts that are reported.
 struct ReportThresholds {
@@ -35,7 +35,7 @@ const HOURS_MIN: u32 = 5;
 
 /// The kind of anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum UnusualKind {
+pub enum AccessAnomalyKind {
     /// An unusually high number of charts opened.
     Charts,
     /// Charts of patients outside the user's usual ward, which is given as `FACILITY/WARD`.
@@ -51,9 +51,9 @@ pub enum UnusualKind {
 
 /// An access anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnusualAccess {
+pub struct DetectedAnomaly {
     /// The kind of anomaly.
-    pub kind: UnusualKind,
+    pub kind: AccessAnomalyKind,
     /// The occurrences of the anomaly.
     pub times: Occurrences,
     /// The median of the baseline days.
@@ -66,36 +66,36 @@ pub fn may_be_anomalous(day: &Day) -> bool {
 }
 
 /// Returns the anomalies in a user's day, compared with their previous active days.
-pub fn find_anomalies(day: &Day, before: &[Day]) -> Vec<UnusualAccess> {
+pub fn find_anomalies(day: &Day, before: &[Day]) -> Vec<DetectedAnomaly> {
     if before.len() < BASELINE_DAYS_MIN {
         let both = [
-            (UnusualKind::Charts, day.charts(), NEW.charts),
-            (UnusualKind::Denied, day.denied(), NEW.denied),
+            (AccessAnomalyKind::Charts, day.charts(), NEW.charts),
+            (AccessAnomalyKind::Denied, day.denied(), NEW.denied),
         ];
         let many = both.into_iter().filter(|(_, times, floor)| times.count >= *floor);
-        return many.map(|(kind, times, _)| UnusualAccess { kind, times, usual: None }).collect();
+        return many.map(|(kind, times, _)| DetectedAnomaly { kind, times, usual: None }).collect();
     }
     let evaluate = |kind, times: Occurrences, floor, of: &dyn Fn(&Day) -> u32| {
         let mut counts: Vec<u32> = before.iter().map(of).collect();
         counts.sort_unstable();
         // Use the 90th percentile, so that one or two exceptional days do not become the baseline.
         let (usual, high) = (counts[counts.len() / 2], counts[(counts.len() - 1) * 9 / 10]);
-        let is_much = times.count >= floor && times.count > high.saturating_mul(TIMES_HIGH);
-        is_much.then_some(UnusualAccess { kind, times, usual: Some(usual) })
+        let is_much = times.count >= floor && times.count > high.saturating_mul(ANOMALY_FACTOR);
+        is_much.then_some(DetectedAnomaly { kind, times, usual: Some(usual) })
     };
     let outside = usual_ward(before).and_then(|home| {
         let count = |day: &Day| day.outside(&home).count;
-        evaluate(UnusualKind::Elsewhere(home.clone()), day.outside(&home), ELSEWHERE_MIN, &count)
+        evaluate(AccessAnomalyKind::Elsewhere(home.clone()), day.outside(&home), ELSEWHERE_MIN, &count)
     });
     let charts =
-        evaluate(UnusualKind::Charts, day.charts(), KNOWN.charts, &|day| day.charts().count);
+        evaluate(AccessAnomalyKind::Charts, day.charts(), KNOWN.charts, &|day| day.charts().count);
     let denied =
-        evaluate(UnusualKind::Denied, day.denied(), KNOWN.denied, &|day| day.denied().count);
+        evaluate(AccessAnomalyKind::Denied, day.denied(), KNOWN.denied, &|day| day.denied().count);
     let purposes = day.purposes().filter_map(|(purpose, times)| {
         let had = |day: &Day| day.purposes().any(|(known, _)| known == purpose);
         let is_new = times.count >= PURPOSE_MIN && !before.iter().any(had);
-        let kind = UnusualKind::Purpose(purpose.to_owned());
-        is_new.then_some(UnusualAccess { kind, times, usual: Some(0) })
+        let kind = AccessAnomalyKind::Purpose(purpose.to_owned());
+        is_new.then_some(DetectedAnomaly { kind, times, usual: Some(0) })
     });
     let found = outside.into_iter().chain(charts).chain(denied).chain(purposes);
     found.chain(new_hours(day, before)).collect()
@@ -118,7 +118,7 @@ fn usual_ward(before: &[Day]) -> Option<String> {
 
 /// Returns the busiest run of hours in which the user has never opened a chart. Hours adjacent to a
 /// usual hour or within a usual shift are excluded.
-fn new_hours(day: &Day, before: &[Day]) -> Option<UnusualAccess> {
+fn new_hours(day: &Day, before: &[Day]) -> Option<DetectedAnomaly> {
     if before.len() < HOURS_BASELINE_DAYS_MIN {
         return None;
     }
@@ -135,7 +135,7 @@ fn new_hours(day: &Day, before: &[Day]) -> Option<UnusualAccess> {
             (1..next).for_each(|between| is_usual[(hour + between) % 24] = true);
         }
     }
-    let mut best: Option<UnusualAccess> = None;
+    let mut best: Option<DetectedAnomaly> = None;
     let mut run: Option<(u8, u8, Occurrences)> = None;
     for (hour, times) in day.hours().filter(|(hour, _)| !is_usual[usize::from(*hour) % 24]) {
         let (first, _, sum) =
@@ -143,8 +143,8 @@ fn new_hours(day: &Day, before: &[Day]) -> Option<UnusualAccess> {
         let sum = sum.and(times);
         run = Some((first, hour + 1, sum));
         if sum.count >= HOURS_MIN && best.as_ref().is_none_or(|best| best.times.count < sum.count) {
-            best = Some(UnusualAccess {
-                kind: UnusualKind::Hours(first, hour + 1),
+            best = Some(DetectedAnomaly {
+                kind: AccessAnomalyKind::Hours(first, hour + 1),
                 times: sum,
                 usual: Some(0),
             });
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(today: &Day, before: &[Day], expected: &[(UnusualKind, u32, Option<u32>)]) {
+    fn check(today: &Day, before: &[Day], expected: &[(AccessAnomalyKind, u32, Option<u32>)]) {
         let found = find_anomalies(today, before);
         let found: Vec<_> =
             found.into_iter().map(|one| (one.kind, one.times.count, one.usual)).collect();
@@ -197,14 +197,14 @@ mod tests {
         let before = vec![usual(); 30];
         check(&usual(), &before, &[]);
         let outside = day(&[(10, "N/SURG1", "HOPERAT", 9), (41, "N/MED1", "HOPERAT", 11)], 0);
-        let surgery = || UnusualKind::Elsewhere("N/SURG1".to_owned());
-        check(&outside, &before, &[(surgery(), 41, Some(3)), (UnusualKind::Charts, 51, Some(15))]);
+        let surgery = || AccessAnomalyKind::Elsewhere("N/SURG1".to_owned());
+        check(&outside, &before, &[(surgery(), 41, Some(3)), (AccessAnomalyKind::Charts, 51, Some(15))]);
         let denied = day(&[], 14);
-        check(&denied, &before, &[(UnusualKind::Denied, 14, Some(0))]);
+        check(&denied, &before, &[(AccessAnomalyKind::Denied, 14, Some(0))]);
         let research = day(&[(6, "N/SURG1", "HRESCH", 10)], 0);
-        check(&research, &before, &[(UnusualKind::Purpose("HRESCH".to_owned()), 6, Some(0))]);
+        check(&research, &before, &[(AccessAnomalyKind::Purpose("HRESCH".to_owned()), 6, Some(0))]);
         let night = day(&[(4, "N/SURG1", "HOPERAT", 2), (3, "N/SURG1", "HOPERAT", 3)], 0);
-        check(&night, &before, &[(UnusualKind::Hours(2, 4), 7, Some(0))]);
+        check(&night, &before, &[(AccessAnomalyKind::Hours(2, 4), 7, Some(0))]);
     }
 
     #[test]
@@ -213,7 +213,7 @@ mod tests {
         check(&much, &[], &[]);
         check(&much, &vec![usual(); 4], &[]);
         let more = day(&[(50, "N/MED1", "TREAT", 3)], 0);
-        check(&more, &[], &[(UnusualKind::Charts, 50, None)]);
+        check(&more, &[], &[(AccessAnomalyKind::Charts, 50, None)]);
         let everywhere =
             day(&[(8, "N/A", "TREAT", 9), (8, "N/B", "TREAT", 9), (8, "N/C", "TREAT", 9)], 0);
         let today = day(&[(30, "N/D", "TREAT", 9)], 0);

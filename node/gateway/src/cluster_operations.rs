@@ -131,7 +131,7 @@ pub trait ClusterOperations: Send + Sync {
     }
 
     /// Returns the recent events of a shard, oldest first.
-    fn story_of(&self, _shard: u16) -> Vec<Value> {
+    fn recent_shard_events(&self, _shard: u16) -> Vec<Value> {
         Vec::new()
     }
 

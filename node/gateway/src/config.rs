@@ -12,7 +12,7 @@ use crate::limits::{
     MLLP_IDLE_SECONDS_MAX,
 };
 use crate::receiver::Receiver;
-use crate::webhook_target::HookRules;
+use crate::webhook_target::WebhookAllowlist;
 
 /// Limits that an operator may change.
 #[derive(Debug, Clone)]
@@ -51,7 +51,7 @@ pub struct IngestLimits {
     pub accepts_test_data: bool,
     /// The destinations to which subscription notifications may be sent. By default, none are
     /// allowed.
-    pub hooks: HookRules,
+    pub hooks: WebhookAllowlist,
     /// Systems to which HL7 v2 is sent. Default none.
     pub receivers: Arc<[Receiver]>,
 }
@@ -79,7 +79,7 @@ impl Default for IngestLimits {
             matching: Thresholds::default(),
             joins_duplicates: false,
             accepts_test_data: false,
-            hooks: HookRules::default(),
+            hooks: WebhookAllowlist::default(),
             receivers: Arc::default(),
         }
     }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use actors_core::search_index::tie_breaker;
-use actors_core::{AuditNote, Authority, Entity, Envelope, Header, Rejection};
+use actors_core::{AuditDescription, Authority, Entity, Envelope, Header, Rejection};
 use actors_patient::{Patient, Withheld};
 use actors_runtime::{AccessRequest, PageView, Runtime, SubmitError};
 use node_auth::{Identity, Security};
@@ -22,7 +22,7 @@ use crate::shared_state::SharedState;
 /// Number of directory entities over which each of the `PARTITIONED_TYPES` is spread. A directory
 /// entity stores resources that belong to no patient. The number must never decrease, because
 /// stored resources are not moved.
-const DIRECTORY_PARTS: u64 = 64;
+const DIRECTORY_PARTITIONS: u64 = 64;
 /// Resource types that are spread over several directory entities, because a hospital network has
 /// tens of thousands of such resources. They belong to no patient.
 const PARTITIONED_TYPES: [&str; 12] = [
@@ -179,7 +179,7 @@ impl Gateway {
         if !PARTITIONED_TYPES.contains(&resource_type) {
             return self.directory(resource_type);
         }
-        let part = tie_breaker(id) % DIRECTORY_PARTS;
+        let part = tie_breaker(id) % DIRECTORY_PARTITIONS;
         self.facility(&format!("directory.{resource_type}.{part}"))
     }
 
@@ -187,7 +187,7 @@ impl Gateway {
     /// directory per type.
     #[must_use]
     pub fn directories(&self, resource_type: &str) -> Vec<EntityId> {
-        let parts = if PARTITIONED_TYPES.contains(&resource_type) { DIRECTORY_PARTS } else { 0 };
+        let parts = if PARTITIONED_TYPES.contains(&resource_type) { DIRECTORY_PARTITIONS } else { 0 };
         let part = |part| self.facility(&format!("directory.{resource_type}.{part}"));
         [self.directory(resource_type)].into_iter().chain((0..parts).map(part)).collect()
     }
@@ -213,7 +213,7 @@ impl Gateway {
     ///
     /// # Errors
     /// Returns [`SubmitError::Rejected`] with the same error as for an unknown patient.
-    pub async fn check_retires(
+    pub async fn check_may_merge(
         &self,
         caller: &Caller,
         retired: &EntityId,
@@ -224,7 +224,7 @@ impl Gateway {
             return Ok(());
         }
         let (code, reason) = Patient::UNKNOWN;
-        let note = AuditNote::new(AuditAction::Execute, "merge");
+        let note = AuditDescription::new(AuditAction::Execute, "merge");
         Err(SubmitError::Rejected(Rejection::denied(code, reason, note)))
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use actors_core::{AuditNote, Rejection};
+use actors_core::{AuditDescription, Rejection};
 use actors_patient::Patient;
 use actors_patient::corrections::{latest, removed_by, resend_reason};
 use actors_runtime::{SubmitError, load, query};
@@ -33,7 +33,7 @@ pub async fn check_not_moved(
 
 /// Returns the error for a message about an item that a correction has removed.
 pub fn resend_rejection(correction: &Correction) -> SubmitError {
-    let (reason, note) = (resend_reason(correction), AuditNote::new(AuditAction::Update, "resend"));
+    let (reason, note) = (resend_reason(correction), AuditDescription::new(AuditAction::Update, "resend"));
     SubmitError::Rejected(Rejection::invalid(ErrorCode::CorrectionRefused, reason, note))
 }
 

@@ -304,7 +304,7 @@ impl<'a> DuplicateFinder<'a> {
                 let comparison = compare(&first.features, &second.features);
                 let is_apart =
                     match_index::are_marked_distinct(&*self.snapshot, one, other).await?;
-                if is_apart || comparison.keeps_apart() {
+                if is_apart || comparison.is_definite_non_match() {
                     apart.insert((a, b));
                 }
                 others.insert((a, b), comparison);

@@ -13,7 +13,7 @@ mod suspects;
 
 pub use authorities::Authorities;
 pub use lookup::{AMBIGUOUS_IDENTIFIER, NameMatch, resolve_patient_name};
-pub use registry::{SourceCatalog, authority_row, forget_knowledge, knowledge};
+pub use registry::{SourceCatalog, authority_row, invalidate_source_catalog, knowledge};
 pub use resolve::{Description, PatientResolver, ResolvedPatient};
 pub use resource::DescribedPatient;
 pub use source::{SourceRecord, patch_profile, source_rows};

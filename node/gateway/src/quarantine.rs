@@ -68,7 +68,7 @@ pub async fn keep(
     caller: &Caller,
     refused: RejectedInput,
 ) -> Result<u64, SubmitError> {
-    keep_or_refile(gateway, caller, refused, false).await
+    store_or_reclassify(gateway, caller, refused, false).await
 }
 
 /// Like [`keep`], but if `refiles` is set, an existing item with the same bytes gets the new code
@@ -77,7 +77,7 @@ pub async fn keep(
 /// # Errors
 ///
 /// Fails if the quarantine cannot be read, or the input or its item cannot be stored.
-pub async fn keep_or_refile(
+pub async fn store_or_reclassify(
     gateway: &Gateway,
     caller: &Caller,
     refused: RejectedInput,

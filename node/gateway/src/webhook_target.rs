@@ -6,7 +6,7 @@ use axum::http::Uri;
 /// The endpoints that the operator allows. None are allowed by default, so a subscriber cannot make
 /// a node connect to an arbitrary address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct HookRules {
+pub struct WebhookAllowlist {
     /// The allowed hosts, as `host` for the scheme's default port or as `host:port`.
     pub hosts: Vec<String>,
     /// Whether unencrypted `http://` is allowed.
@@ -15,7 +15,7 @@ pub struct HookRules {
 
 /// An allowed endpoint. `Debug` omits the path, which may contain a secret.
 #[derive(Clone, PartialEq, Eq)]
-pub struct HookTarget {
+pub struct WebhookTarget {
     /// Whether the scheme is `https`.
     pub is_tls: bool,
     /// `host:port`.
@@ -24,18 +24,18 @@ pub struct HookTarget {
     pub path: String,
 }
 
-impl std::fmt::Debug for HookTarget {
+impl std::fmt::Debug for WebhookTarget {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "HookTarget({})", self.address)
+        write!(formatter, "WebhookTarget({})", self.address)
     }
 }
 
-impl HookRules {
+impl WebhookAllowlist {
     /// Parses a URL and checks it against the allowlist.
     ///
     /// # Errors
     /// Returns a message, without the URL, if the endpoint is invalid or not allowed.
-    pub fn target(&self, url: &str) -> Result<HookTarget, String> {
+    pub fn target(&self, url: &str) -> Result<WebhookTarget, String> {
         let wrong = || "the endpoint is not a URL such as https://host/path".to_owned();
         let uri: Uri = url.parse().map_err(|_| wrong())?;
         let authority = uri.authority().ok_or_else(wrong)?;
@@ -61,11 +61,11 @@ impl HookRules {
             return Err(reason.to_owned());
         }
         let path = uri.path_and_query().map_or("/", |path| path.as_str()).to_owned();
-        Ok(HookTarget { is_tls, address, path })
+        Ok(WebhookTarget { is_tls, address, path })
     }
 }
 
-impl HookTarget {
+impl WebhookTarget {
     /// Returns the URL of a resource under this endpoint, which is treated as a FHIR base URL.
     pub fn join_path(&self, rest: &str) -> Self {
         let (path, query) = match self.path.split_once('?') {
@@ -84,7 +84,7 @@ mod tests {
     #[test]
     fn notifications_go_only_to_allowed_hosts() {
         let hosts = vec!["hooks.example".to_owned(), "other.example:8443".to_owned()];
-        let rules = HookRules { hosts, allows_plain: false };
+        let rules = WebhookAllowlist { hosts, allows_plain: false };
         let target = rules.target("https://Hooks.example/in?key=1").unwrap();
         assert_eq!((&*target.address, &*target.path), ("hooks.example:443", "/in?key=1"));
         assert_eq!(target.join_path("Observation/1").path, "/in/Observation/1?key=1");
@@ -103,8 +103,8 @@ mod tests {
         for url in refused {
             assert!(rules.target(url).is_err(), "{url}");
         }
-        assert!(HookRules::default().target("https://hooks.example/").is_err());
-        let plain = HookRules { allows_plain: true, ..rules };
+        assert!(WebhookAllowlist::default().target("https://hooks.example/").is_err());
+        let plain = WebhookAllowlist { allows_plain: true, ..rules };
         assert_eq!(plain.target("http://hooks.example").unwrap().address, "hooks.example:80");
     }
 }

@@ -229,7 +229,7 @@ async fn handle_failed_message(
     };
     // If this attempt already quarantined the message as partially accepted, reclassify that item
     // as rejected.
-    match quarantine::keep_or_refile(gateway, caller, refused, kept.is_some()).await {
+    match quarantine::store_or_reclassify(gateway, caller, refused, kept.is_some()).await {
         Ok(id) => {
             let reason = format!("{}; quarantine {id}", failure.reason);
             let disposition = Disposition::Quarantined { id, code: failure.code };

@@ -33,7 +33,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, SourceId, TenantId};
 use schema_types::phi::Phi;
 
-use crate::archive::studies::GrowingStudies;
+use crate::archive::studies::PendingStudyUpdates;
 use crate::index::InstanceRecord;
 use crate::objects::{ObjectError, Objects};
 
@@ -59,7 +59,7 @@ pub struct ArchiveOptions {
 pub struct Archive {
     pub(crate) gateway: Gateway,
     pub(crate) objects: Arc<dyn Objects>,
-    pub(crate) growing: Arc<GrowingStudies>,
+    pub(crate) growing: Arc<PendingStudyUpdates>,
     pub(crate) options: Arc<ArchiveOptions>,
     renumberings: Arc<renumbering::Renumberings>,
 }

@@ -286,7 +286,7 @@ fn instance_keys(owner: &EntityId, Address { study, series, instance }: &Address
 
 /// Builds the row that retains the previous version of an instance after a new file with the same
 /// UID has replaced it.
-pub(crate) fn former_row(
+pub(crate) fn replaced_version_row(
     owner: &EntityId,
     at: &Address,
     record: &InstanceRecord,

@@ -84,7 +84,7 @@ pub const WORKLIST_ORDERS_MAX: usize = 5_000;
 pub const STEP_ORDERS_MAX: usize = 5_000;
 /// Maximum number of retries when storing a procedure step conflicts with a concurrent change to
 /// its order.
-pub const STEP_RACES_MAX: usize = 8;
+pub const STEP_RETRIES_MAX: usize = 8;
 /// Delays between attempts to send a storage commitment result to a peer, in seconds.
 pub const COMMITMENT_BACKOFF_SECONDS: [u64; 6] = [0, 5, 30, 120, 600, 1_800];
 

@@ -101,7 +101,7 @@ enum BatchCoverage {
 }
 
 /// Writes changes to the lake while the node runs.
-pub struct Harvester {
+pub struct LakeWriter {
     gateway: Gateway,
     names: Pseudonymiser,
     lake: Arc<Mutex<Lake>>,
@@ -123,7 +123,7 @@ pub struct Harvester {
     backlog: Backlog,
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Opens the lake of a node.
     ///
     /// # Errors
@@ -167,7 +167,7 @@ impl Harvester {
         })
     }
 
-    /// Returns a `Harvester` for the same lake with empty caches. Reconciliation uses it to derive
+    /// Returns a `LakeWriter` for the same lake with empty caches. Reconciliation uses it to derive
     /// rows.
     fn fork(&self) -> Self {
         Self {

@@ -17,7 +17,7 @@ use crate::limits::VACUUM_INTERVAL_MS;
 use crate::position::{self, FORMAT, Phase, Plan, Status, ViewSet};
 use crate::rows::{Cell, Row};
 use crate::shape::Shape;
-use crate::table::{BatchMark, Table, TableChange};
+use crate::table::{BatchStamp, Table, TableChange};
 use crate::tables;
 
 const MICROS_PER_MS: i64 = 1000;
@@ -229,7 +229,7 @@ impl Lake {
         changes: BTreeMap<String, TableChange>,
         now: Timestamp,
     ) -> Result<(), LakeError> {
-        let mark = BatchMark { number: self.plan.number, at: now.unix_micros() / MICROS_PER_MS };
+        let mark = BatchStamp { number: self.plan.number, at: now.unix_micros() / MICROS_PER_MS };
         // An erasure destroys files that the last published version needs, so a new version must be
         // published even if the batch is partial.
         let replaces_version =

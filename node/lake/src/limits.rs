@@ -3,7 +3,7 @@
 /// Maximum number of rows per file. A file is held in memory while it is written or compacted.
 pub const FILE_ROWS_MAX: usize = 400_000;
 /// Number of similarly sized files of one day that triggers compaction.
-pub const FILES_ALIKE_MAX: usize = 6;
+pub const SIMILAR_FILES_MAX: usize = 6;
 /// Idle time after which the files of a past day are compacted, in milliseconds.
 pub const DAY_QUIET_MS: i64 = 10 * 60 * 1000;
 /// Maximum number of a table's partitions (one per day or month) that are compacted after one

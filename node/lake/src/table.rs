@@ -27,7 +27,7 @@ use crate::tables::AREAS;
 
 /// Identifies a batch in the log of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchMark {
+pub struct BatchStamp {
     /// The batch number. A table applies each number only once.
     pub number: i64,
     /// The time of the batch, in milliseconds since the Unix epoch.
@@ -128,7 +128,7 @@ impl Table {
     ///
     /// # Errors
     /// Returns [`LakeError`] on failure. The batch can be retried.
-    pub fn apply(&mut self, change: TableChange, mark: BatchMark) -> Result<u64, LakeError> {
+    pub fn apply(&mut self, change: TableChange, mark: BatchStamp) -> Result<u64, LakeError> {
         let has_erased = !change.erased.is_empty();
         if !change.is_empty() && self.state().batch().is_none_or(|done| done < mark.number) {
             self.write(change, mark)?;
@@ -142,7 +142,7 @@ impl Table {
     /// Applies a change that is not part of a batch.
     pub(crate) fn amend(&mut self, change: TableChange, at: i64) -> Result<(), LakeError> {
         let has_erased = !change.erased.is_empty();
-        self.write(change, BatchMark { number: self.state().batch().unwrap_or(0), at })?;
+        self.write(change, BatchStamp { number: self.state().batch().unwrap_or(0), at })?;
         if has_erased { self.destroy_history() } else { Ok(()) }
     }
 
@@ -153,7 +153,7 @@ impl Table {
         old.iter().try_for_each(|path| self.log.destroy(path))
     }
 
-    fn write(&mut self, mut change: TableChange, mark: BatchMark) -> Result<(), LakeError> {
+    fn write(&mut self, mut change: TableChange, mark: BatchStamp) -> Result<(), LakeError> {
         let changed_keys: RowKeys = change.keep_last().into_iter().collect();
         let mut actions = Vec::new();
         for path in self.affected_files(&change)? {
@@ -181,7 +181,7 @@ impl Table {
     }
 
     /// Records a batch that has no rows for this table.
-    pub(crate) fn skip(&mut self, mark: BatchMark) -> Result<(), LakeError> {
+    pub(crate) fn skip(&mut self, mark: BatchStamp) -> Result<(), LakeError> {
         self.log.commit("WRITE", mark.at, Some(mark.number), Vec::new()).map(drop)
     }
 
@@ -286,7 +286,7 @@ impl Table {
         path: &str,
         change: &TableChange,
         changed_keys: &RowKeys,
-        mark: BatchMark,
+        mark: BatchStamp,
         actions: &mut Vec<Action>,
     ) -> Result<(), LakeError> {
         let Some(add) = self.state().files.get(path).cloned() else { return Ok(()) };
@@ -326,7 +326,7 @@ impl Table {
         &mut self,
         day: Option<String>,
         rows: &RecordBatch,
-        mark: BatchMark,
+        mark: BatchStamp,
         number: usize,
     ) -> Result<Add, LakeError> {
         let bytes = parquet_file::write(rows, &[PATIENT_KEY])?;

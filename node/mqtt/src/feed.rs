@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use crate::BrokerConfig;
 use crate::connection::connect;
 use crate::health::Health;
-use crate::packet_limit::CUT_PACKET_BYTES;
+use crate::packet_limit::TRUNCATED_PACKET_BYTES;
 use crate::work::{Disposition, Message, Worker};
 
 /// The number of messages stored concurrently. The messages of one device are always stored
@@ -34,7 +34,7 @@ const LANE_MESSAGES_MAX: usize = 16;
 /// The maximum number of unacknowledged messages. At this limit the node stops reading.
 const UNACKED_MESSAGES_MAX: usize = 256;
 /// The maximum total size of the unacknowledged messages, in bytes.
-const UNSETTLED_BYTES_MAX: usize = 2 * CUT_PACKET_BYTES;
+const UNACKED_BYTES_MAX: usize = 2 * TRUNCATED_PACKET_BYTES;
 /// The MQTT keep-alive interval, in seconds.
 const KEEP_ALIVE_SECONDS: u16 = 30;
 /// The initial and maximum backoff before reconnecting, in milliseconds.
@@ -107,7 +107,7 @@ struct Received {
     is_resumed: bool,
     at: Timestamp,
     publish: Publish,
-    /// Its share of [`UNSETTLED_BYTES_MAX`].
+    /// Its share of [`UNACKED_BYTES_MAX`].
     _bytes: OwnedSemaphorePermit,
 }
 
@@ -224,7 +224,7 @@ impl Feed {
         let broker = (host.to_owned(), port.parse().unwrap_or(1_883));
         let mut options = MqttOptions::new(client_id, broker);
         options.set_keep_alive(KEEP_ALIVE_SECONDS).set_ack_mode(AckMode::Manual);
-        options.set_max_packet_size(CUT_PACKET_BYTES, CUT_PACKET_BYTES);
+        options.set_max_packet_size(TRUNCATED_PACKET_BYTES, TRUNCATED_PACKET_BYTES);
         options.try_set_clean_session(false).ok()?;
         if !credentials.0.is_empty() {
             options.set_credentials(credentials.0, credentials.1.into_bytes());
@@ -247,7 +247,7 @@ impl Feed {
         received: mpsc::Sender<Received>,
     ) {
         let (mut pause_ms, mut number, mut is_resumed) = (PAUSE_MS, 0, false);
-        let budget = Arc::new(Semaphore::new(UNSETTLED_BYTES_MAX));
+        let budget = Arc::new(Semaphore::new(UNACKED_BYTES_MAX));
         loop {
             match session.poll().await {
                 Ok(Event::Incoming(Packet::ConnAck(accepted))) => {
@@ -357,7 +357,7 @@ impl Feed {
         // The topic's length prefix and the packet ID take two bytes each. A QoS 0 message has no
         // packet ID.
         let numbers = if publish.qos == QoS::AtMostOnce { 2 } else { 4 };
-        let is_cut = numbers + publish.topic.len() + publish.payload.len() == CUT_PACKET_BYTES;
+        let is_cut = numbers + publish.topic.len() + publish.payload.len() == TRUNCATED_PACKET_BYTES;
         Message { device, payload: publish.payload.clone(), topic, at, delay, is_cut }
     }
 }

@@ -9,7 +9,7 @@ use bytes::BytesMut;
 /// (LIM-1).
 pub(crate) const PACKET_BYTES_MAX: usize = 32 << 20;
 /// The length of every truncated packet.
-pub(crate) const CUT_PACKET_BYTES: usize = PACKET_BYTES_MAX + 1;
+pub(crate) const TRUNCATED_PACKET_BYTES: usize = PACKET_BYTES_MAX + 1;
 /// The maximum size of a fixed header: one byte for the type and up to four for the remaining
 /// length (MQTT 3.1.1, 2.2.3).
 const HEADER_BYTES_MAX: usize = 5;
@@ -52,13 +52,13 @@ impl PacketLimit {
     fn start_packet(&mut self, output: &mut BytesMut) {
         let digits = self.header.iter().skip(1).rev();
         let length = digits.fold(0, |length, digit| length << 7 | usize::from(digit & !CONTINUES));
-        self.to_pass = length.min(CUT_PACKET_BYTES);
+        self.to_pass = length.min(TRUNCATED_PACKET_BYTES);
         self.to_drop = length - self.to_pass;
         if self.to_drop > 0 {
             // The original and the truncated length are both encoded in four bytes, so the
             // continuation bits stay as they are.
             for (place, digit) in self.header.iter_mut().skip(1).enumerate() {
-                let value = u8::try_from(CUT_PACKET_BYTES >> (7 * place) & 0x7f).unwrap_or(0);
+                let value = u8::try_from(TRUNCATED_PACKET_BYTES >> (7 * place) & 0x7f).unwrap_or(0);
                 *digit = *digit & CONTINUES | value;
             }
         }
@@ -81,6 +81,6 @@ mod tests {
         let (head, tail) = input.split_at(4);
         head.chunks(1).chain(tail.chunks(70_001)).for_each(|part| limit.push(part, &mut output));
         assert_eq!(output[..7], [0xd0, 0, 0x30, 0x81, 0x80, 0x80, 16]);
-        assert_eq!(output[7 + CUT_PACKET_BYTES..], small);
+        assert_eq!(output[7 + TRUNCATED_PACKET_BYTES..], small);
     }
 }

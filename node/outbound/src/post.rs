@@ -10,14 +10,14 @@ use axum::http::{HeaderName, HeaderValue, Method, Request, header};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use node_gateway::receiver::Receiver;
-use node_gateway::webhook_target::HookTarget;
+use node_gateway::webhook_target::WebhookTarget;
 use schema_env::net::{BoxedDuplex, NetFuture};
 use tokio::task::JoinSet;
 
 /// Opens connections to notification endpoints.
 pub trait Dial: Send + Sync + 'static {
     /// Connects to an allowed endpoint, using TLS if the target requires it.
-    fn dial<'a>(&'a self, target: &'a HookTarget) -> NetFuture<'a, BoxedDuplex>;
+    fn dial<'a>(&'a self, target: &'a WebhookTarget) -> NetFuture<'a, BoxedDuplex>;
 
     /// Connects to an HL7 v2 receiver, using TLS if it is configured.
     fn dial_receiver<'a>(&'a self, _receiver: &'a Receiver) -> NetFuture<'a, BoxedDuplex> {
@@ -28,7 +28,7 @@ pub trait Dial: Send + Sync + 'static {
 /// An outgoing notification request.
 pub(crate) struct HookRequest {
     pub(crate) method: Method,
-    pub(crate) target: HookTarget,
+    pub(crate) target: WebhookTarget,
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
     /// The request body, which may be empty.
     pub(crate) body: Vec<u8>,

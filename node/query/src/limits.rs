@@ -22,7 +22,7 @@ pub const ROWS_MAX: usize = 10_000;
 pub const GROUPS_MAX: usize = 100_000;
 /// The minimum group size. A statistic over fewer patients is treated as disclosing them. The lake
 /// uses the same minimum.
-pub const PEOPLE_A_GROUP_MIN: usize = 5;
+pub const GROUP_PATIENTS_MIN: usize = 5;
 /// Maximum number of patients whose consents are read concurrently by one scan task of a device
 /// query.
 pub const PATIENTS_AT_ONCE_MAX: usize = 64;

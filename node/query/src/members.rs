@@ -4,7 +4,7 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
-use crate::limits::PEOPLE_A_GROUP_MIN;
+use crate::limits::GROUP_PATIENTS_MIN;
 
 /// The key of a patient.
 pub(crate) type PatientKey = Arc<[u8]>;
@@ -29,7 +29,7 @@ impl<'a> Subject<'a> {
 #[derive(Debug, Clone)]
 pub(crate) enum Members {
     Few(Vec<PatientKey>),
-    /// At least [`PEOPLE_A_GROUP_MIN`] patients.
+    /// At least [`GROUP_PATIENTS_MIN`] patients.
     Many,
 }
 
@@ -66,7 +66,7 @@ impl Members {
         if !keys.contains(&key) {
             keys.push(key);
         }
-        if keys.len() >= PEOPLE_A_GROUP_MIN {
+        if keys.len() >= GROUP_PATIENTS_MIN {
             *self = Self::Many;
         }
     }

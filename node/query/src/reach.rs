@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use actors_core::{AuditNote, Facts, Rejection};
+use actors_core::{AuditDescription, Facts, Rejection};
 use actors_runtime::{AccessRequest, Runtime, SubmitError};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
@@ -56,7 +56,7 @@ impl QueryScope {
             }
             (Self::None, _) => "no policy allows this",
         };
-        let note = AuditNote::new(AuditAction::Read, "query");
+        let note = AuditDescription::new(AuditAction::Read, "query");
         let denied = Rejection::denied(ErrorCode::AccessDenied, reason, note);
         Err(SubmitError::Rejected(denied).into())
     }

@@ -124,7 +124,7 @@ impl Scan {
         let patient = EntityId::new(self.tenant.clone(), EntityKind::Patient, &key);
         let state = Box::pin(load::load::<Patient>(&*self.snapshot, &patient)).await?.state;
         let (runtime, asker) = &self.access_context;
-        let row = || actors_patient::live::row_of_merge(&state).map_or(value.into(), Cow::Owned);
+        let row = || actors_patient::live::survivor_row(&state).map_or(value.into(), Cow::Owned);
         Ok(runtime.has_consent::<Patient>(asker.access_request(), &patient, &state).then(row))
     }
 

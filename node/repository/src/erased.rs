@@ -34,7 +34,7 @@ fn log(gateway: &Gateway) -> TupleWriter {
 /// # Errors
 ///
 /// Fails if the erasure row cannot be written.
-pub async fn note_erasure(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitError> {
+pub async fn record_erasure_time(gateway: &Gateway, patient: &EntityId) -> Result<(), SubmitError> {
     let key = log(gateway).signed(gateway.runtime.now().unix_micros()).unsigned(patient.hash());
     gateway.runtime.write_counts(vec![Mutation::set(key.finish(), Vec::new())]).await
 }

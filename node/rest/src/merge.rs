@@ -20,7 +20,7 @@ use crate::response::ApiResult;
 ///
 /// Fails if `retired` is missing, a patient cannot be resolved, access is denied or the command
 /// fails.
-pub async fn join_posted(
+pub async fn merge_from_body(
     app: &Arc<App>,
     head: &RequestHead,
     posted: &WriteBody,
@@ -30,7 +30,7 @@ pub async fn join_posted(
     let operation = if joins { "merge" } else { "unmerge" };
     let survivor = patient_lookup::patient(app, head, id, operation).await?;
     let retired = patient_lookup::patient(app, head, posted.text("retired")?, operation).await?;
-    if let Err(refused) = app.gateway.check_retires(&head.caller, &retired).await {
+    if let Err(refused) = app.gateway.check_may_merge(&head.caller, &retired).await {
         return Err(audit_denial(app, head, retired, operation, refused.into()).await);
     }
     let at = app.gateway.runtime.now();

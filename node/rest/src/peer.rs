@@ -5,13 +5,13 @@ use std::net::IpAddr;
 
 use axum::extract::ConnectInfo;
 use axum::http::Extensions;
-use schema_env::net::ProvenName;
+use schema_env::net::AuthenticatedPeerName;
 
 /// The peer of a connection.
 #[derive(Debug, Clone, Default)]
 pub struct HttpPeer {
     /// The peer's authenticated name, if any.
-    pub name: Option<ProvenName>,
+    pub name: Option<AuthenticatedPeerName>,
     /// The peer's network address.
     pub client: Option<IpAddr>,
 }

@@ -158,7 +158,7 @@ impl RpcConnection {
         need: Permission,
         subject: impl FnOnce() -> EntityId,
     ) -> Result<Permit, Failure> {
-        let permit = self.begin_free()?;
+        let permit = self.begin_without_capability()?;
         let Err(failure) = access.check(need) else { return Ok(permit) };
         let record = async {
             Ok(self
@@ -193,7 +193,7 @@ impl RpcConnection {
     }
 
     /// Starts a call that requires no capability.
-    pub(crate) fn begin_free(self: &Rc<Self>) -> Result<Permit, Failure> {
+    pub(crate) fn begin_without_capability(self: &Rc<Self>) -> Result<Permit, Failure> {
         self.touch();
         Counters::add(&self.service.counters.calls);
         self.take(CountedResource::Call)

@@ -31,7 +31,7 @@ impl gateway::Server for GatewayServer {
         _: gateway::InfoParams,
         mut results: gateway::InfoResults,
     ) -> Result<(), capnp::Error> {
-        let _call = self.0.begin_free()?;
+        let _call = self.0.begin_without_capability()?;
         let mut info = results.get();
         info.set_node(&self.0.service.node[..]);
         info.set_version(env!("CARGO_PKG_VERSION"));
@@ -45,7 +45,7 @@ impl gateway::Server for GatewayServer {
         mut results: gateway::LoginResults,
     ) -> Result<(), capnp::Error> {
         let connection = &self.0;
-        let _call = connection.begin_free()?;
+        let _call = connection.begin_without_capability()?;
         let access = connection.service.with_deadline(0, self.log_in(&params)).await?;
         Counters::add(&connection.service.counters.logins);
         connection.log_in();

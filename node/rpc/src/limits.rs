@@ -20,7 +20,7 @@ pub const PUSHES_UNACKNOWLEDGED_MAX: usize = 4;
 /// The maximum number of journal rows read concurrently in one poll of the audit log.
 pub const JOURNAL_READS_AT_ONCE_MAX: usize = 16;
 /// The maximum number of patients that a lagging subscription queries concurrently.
-pub const PATIENTS_ASKED_AT_ONCE_MAX: usize = 16;
+pub const CONCURRENT_PATIENT_QUERIES_MAX: usize = 16;
 /// The maximum number of audit records that a subscription reads before yielding.
 pub const FOLLOW_RECORDS_PER_TURN_MAX: usize = 512;
 /// The number of changes that the audit log follower buffers for subscribers. A subscriber that
@@ -41,7 +41,7 @@ pub const ALERT_PATIENTS_MAX: usize = 1_000;
 /// The default number of patients in a page of alerts.
 pub const ALERT_PATIENTS_DEFAULT: usize = 100;
 /// The timeout for the final message to a subscriber that is being disconnected, in milliseconds.
-pub const FAREWELL_MS: u64 = 500;
+pub const FINAL_MESSAGE_TIMEOUT_MS: u64 = 500;
 /// The maximum deadline that a caller may request, in milliseconds.
 pub const DEADLINE_MS_MAX: u32 = 120_000;
 /// The retry hint for a connection that has reached a limit, in milliseconds.

@@ -15,7 +15,7 @@ use crate::manifest::Catalog;
 use crate::overlay::find_merge_group;
 use crate::row::SearchKey;
 use crate::run::merge::{Merge, MergeSource};
-use crate::run::{Run, RunDamage, WriteError, file_name, write_run};
+use crate::run::{Run, RunReadError, WriteError, file_name, write_run};
 
 /// An immutable set of runs. Readers keep their set while newer sets are created.
 #[derive(Clone, Default)]
@@ -80,11 +80,11 @@ pub(crate) struct Index {
     catalog: Arc<Catalog>,
 }
 
-fn opened(run: Result<Run, RunDamage>) -> Result<Arc<Run>, WriteError> {
+fn opened(run: Result<Run, RunReadError>) -> Result<Arc<Run>, WriteError> {
     match run {
         Ok(run) => Ok(Arc::new(run)),
-        Err(RunDamage::Disk(error)) => Err(error.into()),
-        Err(RunDamage::Bytes { offset, what }) => {
+        Err(RunReadError::Disk(error)) => Err(error.into()),
+        Err(RunReadError::Bytes { offset, what }) => {
             let place = format!("new run at offset {offset}: {what}");
             Err(ReadError::Corrupt { place }.into())
         }

@@ -12,7 +12,7 @@ use crate::error::{OpenError, Problem};
 use crate::index::RunSet;
 use crate::manifest::{self, Manifest};
 use crate::recovery::{self, Mode, Scanned};
-use crate::run::{self, Run, RunDamage};
+use crate::run::{self, Run, RunReadError};
 use crate::view::{View, ViewSnapshot};
 
 /// The result of inspecting a data directory.
@@ -71,8 +71,8 @@ fn verified_runs(
     for id in &manifest.runs {
         let mut note = |damage| {
             let (offset, what) = match damage {
-                RunDamage::Disk(_) => (0, "the run is missing or cannot be read"),
-                RunDamage::Bytes { offset, what } => (offset, what),
+                RunReadError::Disk(_) => (0, "the run is missing or cannot be read"),
+                RunReadError::Bytes { offset, what } => (offset, what),
             };
             problems.push(Problem { file: run::file_name(*id), offset, version, what });
         };

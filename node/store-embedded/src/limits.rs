@@ -71,7 +71,7 @@ pub const LOG_SEGMENTS_MAX: u64 = 16;
 /// Target size of a block of a run, in bytes.
 pub const RUN_BLOCK_BYTES: usize = 8 << 10;
 /// The maximum number of blocks per run that are cached after key lookups.
-pub const RUN_BLOCKS_KEPT: usize = 16;
+pub const RUN_BLOCKS_CACHED: usize = 16;
 /// The number of similar-sized runs that are merged into one.
 pub const RUNS_MERGED: usize = 6;
 /// The alignment of log records, in bytes. It ensures that no write touches a page that contains an

@@ -20,13 +20,13 @@ struct BatchWrites {
     version: Version,
     written_at_micros: u64,
     part: Arc<Part>,
-    marked: MarkedWrites,
+    marked: ExtraWriteConflicts,
 }
 
 /// Cleared ranges and explicit write-conflict keys and ranges. They cause conflicts like written
 /// rows.
 #[derive(Default)]
-struct MarkedWrites {
+struct ExtraWriteConflicts {
     /// Sorted when the batch is finished.
     keys: Vec<Bytes>,
     ranges: Vec<KeyRange>,
@@ -49,7 +49,7 @@ pub(crate) struct Resolver {
     /// For each slot, the latest version of any key that hashes to it. This handles the common
     /// case, a single key that was not written recently, without a search.
     filter: Vec<Version>,
-    marked: MarkedWrites,
+    marked: ExtraWriteConflicts,
 }
 
 impl Resolver {
@@ -64,7 +64,7 @@ impl Resolver {
             // Zero is a safe initial value, because reads older than `version` are rejected anyway.
             // Zeroed pages also use no memory until they are written.
             filter: vec![0; RESOLVER_FILTER_SLOTS],
-            marked: MarkedWrites::default(),
+            marked: ExtraWriteConflicts::default(),
         }
     }
 
@@ -122,7 +122,7 @@ impl Resolver {
 
     /// Ends the batch: its writes did not take effect.
     pub(crate) fn abandon_batch(&mut self) {
-        self.marked = MarkedWrites::default();
+        self.marked = ExtraWriteConflicts::default();
     }
 
     /// Drops batches that have left the window.

@@ -9,7 +9,7 @@ mod reader;
 mod writer;
 
 pub(crate) use cursor::RunCursor;
-pub(crate) use reader::{Run, RunDamage};
+pub(crate) use reader::{Run, RunReadError};
 pub(crate) use writer::{WriteError, write_run};
 
 /// Name of the file of a run.
@@ -25,7 +25,7 @@ pub(crate) fn is_run(name: &str) -> bool {
 /// The magic number at the start of the file's trailer.
 const MAGIC: u64 = 0x324E_5552_4C55_4445;
 /// The magic number of format version 1, which differs only in its filter.
-const MAGIC_FIRST: u64 = 0x314E_5552_4C55_4445;
+const MAGIC_V1: u64 = 0x314E_5552_4C55_4445;
 /// The size of the fixed trailer at the end of the file.
 const TRAILER_BYTES: usize = 64;
 /// The value length that marks a cleared key.
@@ -136,7 +136,7 @@ mod tests {
         ];
         let (index_at, index_bytes) = part(&index.concat());
         let (filter_at, filter_bytes) = part(&[0xFF; 8]);
-        let numbers = [MAGIC_FIRST, id, 1, index_at, index_bytes, filter_at, filter_bytes];
+        let numbers = [MAGIC_V1, id, 1, index_at, index_bytes, filter_at, filter_bytes];
         let mut trailer = numbers.map(u64::to_le_bytes).concat();
         trailer.extend_from_slice(&[0; 4]);
         part(&trailer);

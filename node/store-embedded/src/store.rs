@@ -24,7 +24,7 @@ use crate::log::Log;
 use crate::manifest::{self, Catalog, MANIFEST, Manifest};
 use crate::queue::PendingCommit;
 use crate::recovery::{self, LogEnd, Mode, Scanned};
-use crate::run::{self, Run, RunDamage};
+use crate::run::{self, Run, RunReadError};
 use crate::segment::{self, SegmentPool};
 use crate::stages::{Driver, StageGuard, Stages};
 use crate::stats::{Stats, add};
@@ -371,11 +371,11 @@ pub(crate) fn open_runs(
     Ok(RunSet::new(runs, false))
 }
 
-fn run_error(id: u64, version: u64, damage: RunDamage) -> OpenError {
+fn run_error(id: u64, version: u64, damage: RunReadError) -> OpenError {
     let (offset, what) = match damage {
-        RunDamage::Disk(schema_env::DiskError::NotFound { .. }) => (0, "the run is missing"),
-        RunDamage::Disk(error) => return error.into(),
-        RunDamage::Bytes { offset, what } => (offset, what),
+        RunReadError::Disk(schema_env::DiskError::NotFound { .. }) => (0, "the run is missing"),
+        RunReadError::Disk(error) => return error.into(),
+        RunReadError::Bytes { offset, what } => (offset, what),
     };
     Problem { file: run::file_name(id), offset, version, what }.into()
 }

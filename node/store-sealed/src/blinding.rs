@@ -31,11 +31,11 @@ pub(crate) struct UnknownLayout;
 /// The tags of the families that contain no personal data and are not encrypted: shard owners,
 /// shard fencing tokens (`Family::HoldMark`) and store metadata. Any family added to the layout is
 /// encrypted by default.
-const CLEAR_TAGS: [&[u8]; 3] = [b"own", b"h", b"meta"];
+const PLAINTEXT_TAGS: [&[u8]; 3] = [b"own", b"h", b"meta"];
 
 /// Returns whether the row with this key, or a range that starts with it, is stored in plaintext.
 pub(crate) fn is_clear(key: &[u8]) -> bool {
-    CLEAR_TAGS.into_iter().any(|tag| has_tag(key, tag))
+    PLAINTEXT_TAGS.into_iter().any(|tag| has_tag(key, tag))
 }
 
 /// Returns whether this is the key of a data key row: a virtual row that represents an entity's
@@ -191,7 +191,7 @@ impl<'a> ParsedKey<'a> {
 
 /// A cache of the last blinded string, since the rows of one commit mostly belong to one record.
 #[derive(Debug, Default)]
-pub(crate) struct LastText {
+pub(crate) struct BlindedStringCache {
     raw: SmallVec<[u8; 32]>,
     blind: [u8; BLIND_BYTES],
 }
@@ -228,13 +228,13 @@ impl KeyBlinder {
         stored: &mut Vec<u8>,
         texts: &mut Vec<u8>,
     ) -> Result<ParsedKey<'a>, UnknownLayout> {
-        self.blind_key_cached(&mut LastText::default(), key, stored, texts)
+        self.blind_key_cached(&mut BlindedStringCache::default(), key, stored, texts)
     }
 
     /// Blinds a key, reusing the cached digest in `last` from the previous key.
     pub(crate) fn blind_key_cached<'a>(
         &self,
-        last: &mut LastText,
+        last: &mut BlindedStringCache,
         key: &'a [u8],
         stored: &mut Vec<u8>,
         texts: &mut Vec<u8>,
@@ -251,7 +251,7 @@ impl KeyBlinder {
                         // rows share, so its digest is cached.
                         if texts.is_empty() && last.raw[..] != *raw {
                             let blind = self.digest(raw);
-                            *last = LastText { raw: SmallVec::from_slice(raw), blind };
+                            *last = BlindedStringCache { raw: SmallVec::from_slice(raw), blind };
                         }
                         let is_last = texts.is_empty();
                         let blind = if is_last { last.blind } else { self.digest(raw) };

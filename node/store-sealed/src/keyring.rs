@@ -13,7 +13,7 @@ use zeroize::Zeroize;
 use crate::aead::{self, NonceBytes};
 use crate::error::SealError;
 use crate::keys::{Generation, Keys, KeysToDestroy};
-use crate::limits::STARTS_MAX;
+use crate::limits::NONCE_PREFIXES_MAX;
 use crate::nonces::NoncePrefix;
 use crate::root::RootKey;
 use crate::secret::Secret;
@@ -134,7 +134,7 @@ impl Keyring {
         while start == NoncePrefix::default() || self.starts.contains(&start) {
             rng.fill(&mut start);
         }
-        let surplus = (self.starts.len() + 1).saturating_sub(STARTS_MAX);
+        let surplus = (self.starts.len() + 1).saturating_sub(NONCE_PREFIXES_MAX);
         self.starts.drain(..surplus);
         self.starts.push(start);
         start

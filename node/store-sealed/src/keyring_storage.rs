@@ -21,12 +21,12 @@ use schema_env::{Disk, read_file, replace_file};
 use sha2::{Digest, Sha256};
 
 use crate::error::SealError;
-use crate::marker::{StoreCondition, condition_at, marker_key};
+use crate::marker::{EncryptionState, condition_at, marker_key};
 
 /// The file name of the keyring.
 pub const KEYRING_FILE: &str = "keyring";
 /// The number of keyring chunks, one row each, written in one commit.
-const PARTS_TOGETHER: usize = TRANSACTION_BYTES_SOFT_MAX / CHUNK_BYTES_MAX - 1;
+const CHUNKS_PER_COMMIT: usize = TRANSACTION_BYTES_SOFT_MAX / CHUNK_BYTES_MAX - 1;
 const NAME_BYTES: usize = 16;
 
 pub(crate) type KeyringFuture<'a, T> = BoxFuture<'a, Result<T, SealError>>;
@@ -153,8 +153,8 @@ impl KeyringRows {
     /// Writes the keyring chunks that do not fit in the final commit. Readers do not use them until
     /// that commit. Returns the remaining chunks.
     async fn stage(&self, mut parts: Vec<Mutation>) -> Result<Vec<Mutation>, CommitError> {
-        while parts.len() > PARTS_TOGETHER {
-            let mutations = parts.split_off(parts.len() - PARTS_TOGETHER);
+        while parts.len() > CHUNKS_PER_COMMIT {
+            let mutations = parts.split_off(parts.len() - CHUNKS_PER_COMMIT);
             self.0.commit(CommitRequest { mutations, ..CommitRequest::default() }).await?;
         }
         Ok(parts)
@@ -175,7 +175,7 @@ impl KeyringRows {
         }
         let mut read_conflicts = vec![KeyRange::single(&head_key())];
         if let Some(store) = change.begins {
-            if condition_at(&*snapshot).await?.0 != StoreCondition::New {
+            if condition_at(&*snapshot).await?.0 != EncryptionState::New {
                 return Ok(None);
             }
             read_conflicts.push(KeyRange::prefix(&[]));

@@ -43,7 +43,7 @@ mod tree;
 pub use error::{RootError, SealError};
 pub use keyring::{keyring_generation, open_keyring};
 pub use keyring_storage::KEYRING_FILE;
-pub use marker::StoreCondition;
+pub use marker::EncryptionState;
 pub use root::{FileRoot, RootFuture, RootKey};
 pub use rotation::RotationSummary;
 pub use secret::Secret;

@@ -18,7 +18,7 @@ pub const ROW_BUFFER_BYTES: usize = 32_768;
 pub const RESEAL_ROWS: usize = 256;
 /// The number of most recent nonce prefixes that a keyring remembers. An older prefix is chosen
 /// again with a probability of one in 2^48.
-pub const STARTS_MAX: usize = 65_536;
+pub const NONCE_PREFIXES_MAX: usize = 65_536;
 /// The maximum number of attempts to change a shared keyring when other nodes win the race.
 pub const TRIES_MAX: usize = 64;
 /// The number of versions of a shared store for which the last key change is cached.

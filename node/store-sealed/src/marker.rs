@@ -10,7 +10,7 @@ pub(crate) fn marker_key() -> Bytes {
 
 /// The encryption state of a store before it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StoreCondition {
+pub enum EncryptionState {
     /// The store is empty.
     New,
     /// The store contains plaintext data.
@@ -22,11 +22,11 @@ pub enum StoreCondition {
 /// Returns the encryption state as of a snapshot, with the id of the store's keyring.
 pub(crate) async fn condition_at(
     snapshot: &dyn Snapshot,
-) -> Result<(StoreCondition, Option<Bytes>), ReadError> {
+) -> Result<(EncryptionState, Option<Bytes>), ReadError> {
     if let Some(marker) = snapshot.get(&marker_key()).await? {
-        return Ok((StoreCondition::Sealed, Some(marker)));
+        return Ok((EncryptionState::Sealed, Some(marker)));
     }
     let all = RangeQuery::forward(KeyRange::prefix(&[]), 1);
     let is_empty = snapshot.range(all).await?.items.is_empty();
-    Ok((if is_empty { StoreCondition::New } else { StoreCondition::Plain }, None))
+    Ok((if is_empty { EncryptionState::New } else { EncryptionState::Plain }, None))
 }

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::aead::NonceBytes;
 
 /// The length of the per-process prefix of a nonce. The remaining bytes are the counter.
-const START_BYTES: usize = 6;
+const NONCE_PREFIX_BYTES: usize = 6;
 
 /// The nonce prefix of one process start.
-pub(crate) type NoncePrefix = [u8; START_BYTES];
+pub(crate) type NoncePrefix = [u8; NONCE_PREFIX_BYTES];
 
 /// The nonce generator of one process.
 pub(crate) struct Nonces {
@@ -26,8 +26,8 @@ impl Nonces {
         // 2^48 nonces last for nine years at a million rows per second.
         let count = self.used.fetch_add(1, Ordering::Relaxed);
         let mut nonce = NonceBytes::default();
-        nonce[..START_BYTES].copy_from_slice(&self.start);
-        nonce[START_BYTES..].copy_from_slice(&count.to_be_bytes()[8 - START_BYTES..]);
+        nonce[..NONCE_PREFIX_BYTES].copy_from_slice(&self.start);
+        nonce[NONCE_PREFIX_BYTES..].copy_from_slice(&count.to_be_bytes()[8 - NONCE_PREFIX_BYTES..]);
         nonce
     }
 }

@@ -20,7 +20,7 @@ use aws_lc_rs::aead::{Aad, LessSafeKey, NONCE_LEN, Nonce};
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use sha2::{Digest, Sha256};
 
-use crate::blinding::{KeyBlinder, KeyOwner, LastText, ParsedKey, StoredKey, UnknownLayout};
+use crate::blinding::{KeyBlinder, KeyOwner, BlindedStringCache, ParsedKey, StoredKey, UnknownLayout};
 use crate::keys::{GenerationNumber, Keys, KeysToDestroy, LastKeyChange};
 use crate::nonces::Nonces;
 use crate::secret::Secret;
@@ -48,7 +48,7 @@ pub(crate) struct SealMemo {
     tenant: Option<(Vec<u8>, u64)>,
     current: [Slot; 3],
     texts: Vec<u8>,
-    text: LastText,
+    text: BlindedStringCache,
 }
 
 impl SealMemo {

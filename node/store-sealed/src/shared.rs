@@ -28,7 +28,7 @@ use crate::keyring_storage::{
 };
 use crate::keys::{Keys, KeysToDestroy, LastKeyChange};
 use crate::limits::TRIES_MAX;
-use crate::marker::{StoreCondition, condition_at};
+use crate::marker::{EncryptionState, condition_at};
 use crate::nonces::Nonces;
 use crate::root::RootKey;
 use crate::sealer::Sealer;
@@ -102,10 +102,10 @@ async fn register_process_start(
     let kept = storage.read(&*snapshot).await?;
     let former = kept.as_ref().and_then(|kept| kept.edition.clone());
     let mut keyring = match (condition, kept) {
-        (StoreCondition::Plain, _) => return Err(SealError::Plain),
-        (StoreCondition::Sealed, None) => return Err(SealError::KeyringMissing),
-        (StoreCondition::New, None) => Keyring::new(rng, root).await?,
-        (StoreCondition::Sealed | StoreCondition::New, Some(kept)) => {
+        (EncryptionState::Plain, _) => return Err(SealError::Plain),
+        (EncryptionState::Sealed, None) => return Err(SealError::KeyringMissing),
+        (EncryptionState::New, None) => Keyring::new(rng, root).await?,
+        (EncryptionState::Sealed | EncryptionState::New, Some(kept)) => {
             match unwrap_stored_keyring(&kept, inner, storage, root, None).await? {
                 Some(keyring) => keyring,
                 None => return Ok(None),

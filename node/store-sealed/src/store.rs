@@ -12,7 +12,7 @@ use schema_env::{Disk, Rng};
 
 use crate::error::SealError;
 use crate::keyring_storage::{KeyringFile, KeyringRows, KeyringStorage};
-use crate::marker::{StoreCondition, condition_at, marker_key};
+use crate::marker::{EncryptionState, condition_at, marker_key};
 use crate::root::RootKey;
 use crate::sealer::{OpenedRow, Opener, RowSpan};
 use crate::shared::{Copies, SealedShared};
@@ -59,7 +59,7 @@ impl KeyringLocation {
 ///
 /// # Errors
 /// Returns [`ReadError`] if the store cannot be read.
-pub async fn condition(store: &dyn Store) -> Result<StoreCondition, ReadError> {
+pub async fn condition(store: &dyn Store) -> Result<EncryptionState, ReadError> {
     Ok(condition_at(&*store.begin().await?).await?.0)
 }
 
@@ -69,7 +69,7 @@ pub async fn condition(store: &dyn Store) -> Result<StoreCondition, ReadError> {
 /// Returns [`SealError`] on failure, in particular if another node has enabled encryption.
 pub async fn mark_as_plaintext(store: &dyn Store) -> Result<(), SealError> {
     let snapshot = store.begin().await?;
-    if condition_at(&*snapshot).await?.0 == StoreCondition::Sealed {
+    if condition_at(&*snapshot).await?.0 == EncryptionState::Sealed {
         return Err(SealError::Sealed);
     }
     let request = CommitRequest {

@@ -27,12 +27,12 @@ use node_lake::shape::PATIENT_KEY;
 
 use self::keys::{Keys, Record};
 use crate::fold;
-use crate::grouped::{COUNTS, MIXES, columns_of};
+use crate::grouped::{COUNTS, STATISTICS_FUNCTIONS, columns_of};
 use crate::protected::ProtectedTable;
 
 pub(crate) use self::keys::Patients;
 
-/// Functions, in addition to `COUNTS` and `MIXES`, whose result contains no value from another row.
+/// Functions, in addition to `COUNTS` and `STATISTICS_FUNCTIONS`, whose result contains no value from another row.
 const HARMLESS: &[&str] = &[
     "bool_and",
     "bool_or",
@@ -48,7 +48,7 @@ const HARMLESS: &[&str] = &[
 /// text.
 const EXTREMES: &[&str] = &["min", "max", "approx_percentile_cont", "percentile_cont"];
 /// Window functions that return their first argument from another row.
-const PICKS: &[&str] = &["lag", "lead", "first_value", "last_value", "nth_value"];
+const VALUE_WINDOW_FUNCTIONS: &[&str] = &["lag", "lead", "first_value", "last_value", "nth_value"];
 
 /// A plan with its hidden columns.
 struct TracedPlan {
@@ -226,7 +226,7 @@ impl Tracer {
             match value.clone().unalias() {
                 _ if is_statistic(value, window.input.schema()) => {}
                 Expr::WindowFunction(mut call)
-                    if PICKS.contains(&call.fun.name()) && call.params.null_treatment.is_none() =>
+                    if VALUE_WINDOW_FUNCTIONS.contains(&call.fun.name()) && call.params.null_treatment.is_none() =>
                 {
                     // These functions return a value from another row. Apply the same function to
                     // the hidden key column to find that row's patient.
@@ -300,7 +300,7 @@ fn is_statistic(value: &Expr, input: &DFSchema) -> bool {
     let is_measured = |argument: &Expr| {
         argument.get_type(input).is_ok_and(|kind: DataType| kind.is_numeric() || kind.is_temporal())
     };
-    [COUNTS, MIXES, HARMLESS].iter().any(|names| names.contains(&name))
+    [COUNTS, STATISTICS_FUNCTIONS, HARMLESS].iter().any(|names| names.contains(&name))
         || EXTREMES.contains(&name) && arguments.iter().all(is_measured)
 }
 

@@ -37,7 +37,7 @@ use crate::{results, text, versions};
 
 const BYTES_PER_MB: usize = 1024 * 1024;
 /// The generic error message that replaces a query engine message, which may contain patient data.
-const UNSUITABLE: &str = "the query failed on a value that is invalid for the operation";
+const REDACTED_FAILURE: &str = "the query failed on a value that is invalid for the operation";
 /// More specific replacement messages, selected by a substring of the original.
 const FAILURES: [(&str, &str); 3] = [
     ("Divide by zero", "division by zero"),
@@ -87,7 +87,7 @@ impl Engine {
         answer.map_err(|error| {
             // The engine's error message may contain a patient's data.
             if is_grouped && matches!(error, WarehouseError::Failed(_)) {
-                return WarehouseError::Failed(UNSUITABLE.to_owned());
+                return WarehouseError::Failed(REDACTED_FAILURE.to_owned());
             }
             error
         })
@@ -135,7 +135,7 @@ impl Engine {
             // The message can quote a value, which would be disclosed without an audit record.
             if is_confidential && let WarehouseError::Failed(reason) = &error {
                 let kind = FAILURES.iter().find(|(words, _)| reason.contains(words));
-                let kind = kind.map_or(UNSUITABLE, |(_, kind)| kind);
+                let kind = kind.map_or(REDACTED_FAILURE, |(_, kind)| kind);
                 return WarehouseError::Failed(kind.to_owned());
             }
             error

@@ -35,7 +35,7 @@ use crate::error::WarehouseError;
 use crate::protected::ProtectedTable;
 
 pub(crate) use self::differences::Histories;
-pub(crate) use self::groups::{COUNTS, MIXES};
+pub(crate) use self::groups::{COUNTS, STATISTICS_FUNCTIONS};
 
 /// The table that lists the records of each person.
 const PERSON: &str = "person";

@@ -27,12 +27,12 @@ pub const MEMORY_MB: usize = 1024;
 pub const ADDRESS_SPACE_EXTRA_MB: usize = 4096;
 /// The number of bytes read from the end of a Parquet file, so that one read returns its column
 /// metadata.
-pub const FILE_END_BYTES: usize = 64 * 1024;
+pub const PARQUET_FOOTER_BYTES: usize = 64 * 1024;
 /// The maximum number of suggestions for an unknown name.
-pub const NEAR_NAMES_MAX: usize = 3;
+pub const NAME_SUGGESTIONS_MAX: usize = 3;
 /// The maximum number of PostgreSQL client connections.
-pub const TOOLS_MAX: usize = 100;
+pub const POSTGRES_CONNECTIONS_MAX: usize = 100;
 /// The maximum size of a node's response to a PostgreSQL client's query, in bytes.
-pub const NODE_ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
+pub const NODE_RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The timeout for a node's response to a PostgreSQL client's query, in seconds.
 pub const NODE_SECONDS_MAX: u64 = 120;

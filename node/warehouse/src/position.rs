@@ -1,7 +1,7 @@
 //! Errors that name a position in the text of a query.
 
 use crate::error::WarehouseError;
-use crate::limits::NEAR_NAMES_MAX;
+use crate::limits::NAME_SUGGESTIONS_MAX;
 
 /// Builds the error for an unknown name, with suggestions of similar names.
 pub(crate) fn unknown_name_error(
@@ -13,7 +13,7 @@ pub(crate) fn unknown_name_error(
     let likeness = |one: &&String| strsim::jaro_winkler(&name.to_lowercase(), one);
     let mut near: Vec<_> = known.iter().filter(|one| likeness(one) > 0.75).collect();
     near.sort_by(|a, b| likeness(b).total_cmp(&likeness(a)));
-    let near: Vec<&str> = near.iter().take(NEAR_NAMES_MAX).map(|one| one.as_str()).collect();
+    let near: Vec<&str> = near.iter().take(NAME_SUGGESTIONS_MAX).map(|one| one.as_str()).collect();
     let place = format_position(text, name).unwrap_or_default();
     let meant = match near.as_slice() {
         [] if known.len() > 30 => String::new(),

@@ -30,7 +30,7 @@ use tokio::sync::Semaphore;
 
 use self::handlers::Connection;
 use self::node::Node;
-use crate::limits::TOOLS_MAX;
+use crate::limits::POSTGRES_CONNECTIONS_MAX;
 
 /// Serves PostgreSQL clients until the listener fails.
 ///
@@ -41,7 +41,7 @@ pub async fn serve(
     tls: Option<TlsAcceptor>,
     node_url: &str,
 ) -> io::Result<()> {
-    let (node, room) = (Arc::new(Node::new(node_url)), Arc::new(Semaphore::new(TOOLS_MAX)));
+    let (node, room) = (Arc::new(Node::new(node_url)), Arc::new(Semaphore::new(POSTGRES_CONNECTIONS_MAX)));
     loop {
         let turn = Arc::clone(&room).acquire_owned().await.map_err(io::Error::other)?;
         let (socket, _) = listener.accept().await?;

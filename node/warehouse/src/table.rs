@@ -29,7 +29,7 @@ use node_lake::protection::Protection;
 use node_lake::tables::{ABOUT, OPERATIONS};
 use serde::Deserialize;
 
-use crate::limits::FILE_END_BYTES;
+use crate::limits::PARQUET_FOOTER_BYTES;
 use crate::versions::TableLocation;
 
 /// The URL of the object store that gives the engine access to the lake's files and nothing else.
@@ -255,7 +255,7 @@ impl LakeTable {
         let options = state.default_table_options().parquet;
         let format = ParquetFormat::default()
             .with_options(options)
-            .with_metadata_size_hint(Some(FILE_END_BYTES));
+            .with_metadata_size_hint(Some(PARQUET_FOOTER_BYTES));
         format.create_physical_plan(state, config).await
     }
 }

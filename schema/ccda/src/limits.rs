@@ -12,6 +12,6 @@ pub const DEPTH_MAX: usize = 100;
 pub const STATEMENT_DEPTH_MAX: usize = 12;
 /// The maximum amount of narrative, in nodes and characters, that the entries of one document may
 /// copy by reference (LIM-1).
-pub const REPEATED_MAX: usize = 16 * 1024 * 1024;
+pub const NARRATIVE_COPIED_MAX: usize = 16 * 1024 * 1024;
 /// The maximum number of conversion faults that are listed (LIM-1).
 pub const FAULTS_MAX: usize = 1_000;

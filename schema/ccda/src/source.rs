@@ -8,7 +8,7 @@ use schema_conversion::{ConversionContext, coding, oid_system, strip_empty_json}
 use schema_types::error_code::ErrorCode;
 use serde_json::{Value, json};
 
-use crate::limits::{FAULTS_MAX, REPEATED_MAX};
+use crate::limits::{FAULTS_MAX, NARRATIVE_COPIED_MAX};
 use crate::xml::Element;
 
 /// The URL of the data-absent-reason extension.
@@ -72,10 +72,10 @@ impl<'a> Source<'a> {
         let reference = element.child("reference")?;
         let value = reference.attribute("value")?;
         let found = self.anchors.get(value.trim_start_matches('#')).copied()?;
-        let left = REPEATED_MAX.saturating_sub(self.repeated.get());
+        let left = NARRATIVE_COPIED_MAX.saturating_sub(self.repeated.get());
         let Some(size) = size(found, left) else {
             self.limit_exceeded(reference, "the entries repeat too much of the narrative");
-            self.repeated.set(REPEATED_MAX);
+            self.repeated.set(NARRATIVE_COPIED_MAX);
             return None;
         };
         self.repeated.set(self.repeated.get() + size);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::charset::Charsets;
 use crate::elements::{Element, Elements, Encoding};
-use crate::limits::{ATTRIBUTES_BYTES_MAX, KEPT_DEPTH_MAX, KEPT_ITEMS_MAX, VALUE_BYTES_MAX};
+use crate::limits::{ATTRIBUTES_BYTES_MAX, KEPT_DEPTH_MAX, INDEXED_ITEMS_MAX, VALUE_BYTES_MAX};
 
 /// The value of an attribute.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ impl Attributes {
             charsets: Charsets::default(),
             bytes_left: ATTRIBUTES_BYTES_MAX,
             value_bytes_max: VALUE_BYTES_MAX,
-            items_max: KEPT_ITEMS_MAX,
+            items_max: INDEXED_ITEMS_MAX,
         };
         reading.attributes(elements, &is_selected, 0)
     }

@@ -14,7 +14,7 @@ use crate::person::issuer_and_patient_id;
 
 /// Attributes that belong to the former Patient ID and are removed when it is replaced. The numeric
 /// tag is the retired Other Patient IDs.
-const OF_FORMER_ID: [Tag; 9] = [
+const FORMER_ID_TAGS: [Tag; 9] = [
     Tag(0x0010, 0x1000),
     tags::PATIENT_BIRTH_TIME,
     tags::OTHER_PATIENT_NAMES,
@@ -212,7 +212,7 @@ impl PatientRecord {
         let best = identifiers.filter(|one| one.is_of_person()).max_by_key(rank);
         let number = best.map_or(self.key.as_str(), |best| best.value.expose().as_str());
         coercion.set.set(tags::PATIENT_ID, number.replace('\\', " "));
-        coercion.remove.extend(OF_FORMER_ID);
+        coercion.remove.extend(FORMER_ID_TAGS);
         if !best.is_some_and(is_same_issuer) {
             coercion.remove.extend(ISSUER);
             set_issuer(&mut coercion.set, best.map_or("", |best| best.system.as_str()));

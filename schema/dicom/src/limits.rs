@@ -5,7 +5,7 @@ pub const DEPTH_MAX: usize = 64;
 /// The maximum nesting depth of sequences whose attributes are indexed.
 pub const KEPT_DEPTH_MAX: usize = 3;
 /// The maximum number of items that are indexed per sequence.
-pub const KEPT_ITEMS_MAX: usize = 64;
+pub const INDEXED_ITEMS_MAX: usize = 64;
 /// The maximum size of an indexed value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 4_096;
 /// The maximum total size of an object's indexed attributes in bytes, excluding identifiers and

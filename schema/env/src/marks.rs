@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// The macro that created a counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MarkKind {
+pub enum AssertionKind {
     /// `always!`: counts violations, of which there should be none.
     Always,
     /// `sometimes!`: counts how often the branch was reached.
@@ -17,7 +17,7 @@ pub enum MarkKind {
 /// The counter for one call site. The macros declare it as a `static`.
 #[derive(Debug)]
 pub struct Mark {
-    kind: MarkKind,
+    kind: AssertionKind,
     id: &'static str,
     message: &'static str,
     count: AtomicU64,
@@ -26,9 +26,9 @@ pub struct Mark {
 
 /// A snapshot of one counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct MarkCount {
+pub struct AssertionCount {
     /// The kind of counter.
-    pub kind: MarkKind,
+    pub kind: AssertionKind,
     /// Invariant id such as `ACK-1`, or the name given to `sometimes!`.
     pub id: &'static str,
     /// The constant message of the call site. It is empty for `sometimes!`.
@@ -42,7 +42,7 @@ static REGISTRY: Mutex<Vec<&'static Mark>> = Mutex::new(Vec::new());
 impl Mark {
     /// Creates a counter at zero. This is `const` so that the counter can be a `static`.
     #[must_use]
-    pub const fn new(kind: MarkKind, id: &'static str, message: &'static str) -> Self {
+    pub const fn new(kind: AssertionKind, id: &'static str, message: &'static str) -> Self {
         Self { kind, id, message, count: AtomicU64::new(0), registered: AtomicBool::new(false) }
     }
 
@@ -57,11 +57,11 @@ impl Mark {
 
 /// Returns all counters that were hit at least once, sorted.
 #[must_use]
-pub fn snapshot() -> Vec<MarkCount> {
+pub fn snapshot() -> Vec<AssertionCount> {
     let marks = REGISTRY.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut counts: Vec<MarkCount> = marks
+    let mut counts: Vec<AssertionCount> = marks
         .iter()
-        .map(|mark| MarkCount {
+        .map(|mark| AssertionCount {
             kind: mark.kind,
             id: mark.id,
             message: mark.message,
@@ -78,7 +78,7 @@ pub fn snapshot() -> Vec<MarkCount> {
 macro_rules! always {
     ($condition:expr, $id:literal, $message:literal) => {{
         static MARK: $crate::marks::Mark =
-            $crate::marks::Mark::new($crate::marks::MarkKind::Always, $id, $message);
+            $crate::marks::Mark::new($crate::marks::AssertionKind::Always, $id, $message);
         if !$condition {
             MARK.hit();
             debug_assert!(false, concat!($id, ": ", $message));
@@ -92,7 +92,7 @@ macro_rules! always {
 macro_rules! sometimes {
     ($condition:expr, $name:literal) => {{
         static MARK: $crate::marks::Mark =
-            $crate::marks::Mark::new($crate::marks::MarkKind::Sometimes, $name, "");
+            $crate::marks::Mark::new($crate::marks::AssertionKind::Sometimes, $name, "");
         if $condition {
             MARK.hit();
         }

@@ -22,7 +22,7 @@ pub type BoxedStream = Box<dyn Stream>;
 pub type BoxedDuplex = Box<dyn Duplex>;
 
 /// The name in the peer's certificate, once the handshake has completed.
-pub type ProvenName = Arc<OnceLock<String>>;
+pub type AuthenticatedPeerName = Arc<OnceLock<String>>;
 
 /// An ordered, bidirectional byte stream on which protocols run: a connection, or TLS over one.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -39,7 +39,7 @@ pub trait Stream: Duplex {
 
     /// Returns the peer's authenticated name, which is set once data has been received. Returns
     /// `None` if this stream does not authenticate peers.
-    fn proven_name(&self) -> Option<ProvenName> {
+    fn proven_name(&self) -> Option<AuthenticatedPeerName> {
         None
     }
 

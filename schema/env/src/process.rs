@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 /// The resource usage of a process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct ProcessFigures {
+pub struct ProcessUsage {
     /// User and system CPU time since the process started, in microseconds.
     pub cpu_micros: u64,
     /// Resident memory, in bytes.
@@ -23,17 +23,17 @@ pub struct ProcessFigures {
 
 /// A function that reads this process's resource usage, or returns `None` if the system does not
 /// report it.
-pub type ReadFigures = fn() -> Option<ProcessFigures>;
+pub type ProcessUsageReader = fn() -> Option<ProcessUsage>;
 
-static READ: OnceLock<ReadFigures> = OnceLock::new();
+static READ: OnceLock<ProcessUsageReader> = OnceLock::new();
 
 /// Installs the function that reads resource usage. Only the first call has an effect.
-pub fn install(read: ReadFigures) {
+pub fn install(read: ProcessUsageReader) {
     READ.get_or_init(|| read);
 }
 
 /// Returns this process's resource usage, or `None` if no reader is installed.
 #[must_use]
-pub fn figures() -> Option<ProcessFigures> {
+pub fn figures() -> Option<ProcessUsage> {
     READ.get().and_then(|read| read())
 }

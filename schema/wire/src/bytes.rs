@@ -93,7 +93,7 @@ fn encode_draft<T: Owned, A: Allocator>(
     {
         return bytes;
     }
-    encode_in_general::<T, A>(&draft)
+    encode_slow_path::<T, A>(&draft)
 }
 
 fn packed_canonical(segment: &[u8], words: &mut Vec<u64>, packed: &mut Vec<u8>) -> Option<Vec<u8>> {
@@ -140,7 +140,7 @@ pub(crate) fn decode_tailed<T: Owned, V>(
 }
 
 /// Encodes any message, including one with several segments. This is the slow path.
-fn encode_in_general<T: Owned, A: Allocator>(draft: &Builder<A>) -> Vec<u8> {
+fn encode_slow_path<T: Owned, A: Allocator>(draft: &Builder<A>) -> Vec<u8> {
     let words = u32::try_from(draft.size_in_words() + 1).expect("RECORD_WORDS_MAX fits 32 bits");
     let mut canonical = Builder::new(HeapAllocator::new().first_segment_words(words));
     let mut bytes = vec![FORMAT_PACKED];

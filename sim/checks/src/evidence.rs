@@ -197,7 +197,7 @@ impl InjectedFault {
 
 /// The reason why no caller may access a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AccessBar {
+pub enum AccessDenialReason {
     /// The patient has denied access to all callers (FHIR Consent).
     Consent,
     /// The record was erased.
@@ -210,7 +210,7 @@ pub struct BarredAccess {
     /// The principal. Each principal makes only one attempt.
     pub principal: String,
     /// The reason why access is not allowed.
-    pub bar: AccessBar,
+    pub bar: AccessDenialReason,
     /// The time of the attempt.
     pub at: Micros,
     /// Whether the record was returned despite the restriction.

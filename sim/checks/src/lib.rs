@@ -24,7 +24,7 @@ mod testing;
 pub use commits::{CommitEntry, CommitLog, CommitWrites, RecordingStore, WorldClock};
 pub use durable::{AuditLog, Durable, read_durable};
 pub use evidence::{
-    AccessBar, AlertSubscription, AliveNode, AuditEvidence, AuditFeedEvidence, BarredAccess,
+    AccessDenialReason, AlertSubscription, AliveNode, AuditEvidence, AuditFeedEvidence, BarredAccess,
     Bounds, CensusResponse, ClusterSample, CollectedText, DeliveredAlertChange, DeviceReading,
     Evidence, Gauge, InjectedFault, NodeSample, RaftSample, ReceivedAlert, ShardView,
 };

@@ -45,7 +45,7 @@ const ANCHOR_MICROS_MAX: i64 = 6_000_000;
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// The state that remains after a simulation ends.
-pub(crate) struct RunRemains<'a> {
+pub(crate) struct RunArtifacts<'a> {
     pub(crate) plan: &'a RunPlan,
     pub(crate) world: &'a World,
     pub(crate) seen: &'a SharedSamples,
@@ -93,7 +93,7 @@ pub(crate) fn record_panics() {
 }
 
 /// Reads the disks and checks all properties.
-pub(crate) fn check_run(left: &RunRemains<'_>) -> RunVerdict {
+pub(crate) fn check_run(left: &RunArtifacts<'_>) -> RunVerdict {
     let durable = match recover_durable(left) {
         Ok(durable) => durable,
         Err(reason) => {
@@ -138,7 +138,7 @@ fn is_busy_after_healing(evidence: &Evidence) -> bool {
 }
 
 /// Adds the violations that the scenario's hook reports.
-fn run_hook_checks(left: &RunRemains<'_>, evidence: &Evidence, verdict: &mut RunVerdict) {
+fn run_hook_checks(left: &RunArtifacts<'_>, evidence: &Evidence, verdict: &mut RunVerdict) {
     let hook = left.plan.hook.as_ref().and_then(|part| scenario::hook(&part.name));
     let Some(hook) = hook else { return };
     let ledger = left.ledger.borrow();
@@ -170,7 +170,7 @@ fn add_panics(verdict: &mut RunVerdict) {
 }
 
 /// Reads the durable state from the disks or from the FoundationDB cluster.
-fn recover_durable(left: &RunRemains<'_>) -> Result<Durable, String> {
+fn recover_durable(left: &RunArtifacts<'_>) -> Result<Durable, String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -251,7 +251,7 @@ fn untracked_principals() -> Vec<String> {
     people.into_iter().chain(systems).collect()
 }
 
-fn collect_evidence(left: &RunRemains<'_>, durable: Durable) -> Evidence {
+fn collect_evidence(left: &RunArtifacts<'_>, durable: Durable) -> Evidence {
     let seen = left.seen.borrow();
     let nodes = left.plan.topology.nodes();
     let id = |host: u8| seen.ids.get(&host).copied().unwrap_or_else(|| NodeId(u64::from(host)));

@@ -18,7 +18,7 @@ pub struct HookNote {
 
 /// The hook that a run uses, and its number of clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HookPart {
+pub(crate) struct HookConfig {
     pub(crate) name: String,
     pub(crate) clients: u32,
 }

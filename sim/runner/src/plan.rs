@@ -6,7 +6,7 @@ use sim_world::fake::SeededRng;
 use sim_world::fault::{self, Fault, FaultParameters, PlannedFault};
 use sim_world::net::Profile;
 
-use crate::hooks::HookPart;
+use crate::hooks::HookConfig;
 use crate::setup::{ComponentTrial, NodeSettings, STORE_HOST, Topology};
 
 /// One second in microseconds.
@@ -76,7 +76,7 @@ pub(crate) struct RunPlan {
     pub(crate) has_repository: bool,
     /// Whether an operator moves shards and drains nodes.
     pub(crate) has_operator: bool,
-    pub(crate) hook: Option<HookPart>,
+    pub(crate) hook: Option<HookConfig>,
     pub(crate) idle_seconds_max: u64,
     pub(crate) snapshot_interval_events: u32,
     /// The node's request deadline, in milliseconds.

@@ -10,7 +10,7 @@ use sim_world::fault::Fault;
 use sim_world::trace::{Line, Trace};
 use sim_world::{Seed, World};
 
-use crate::evidence::{self, RunRemains};
+use crate::evidence::{self, RunArtifacts};
 use crate::hospital::{
     ClientPlan, DutyTimes, KnownNodes, Ledger, SharedLedger, application_program, caller_program,
     clerk_program, duty_program, follower_program, monitor_program, officer_program,
@@ -78,7 +78,7 @@ pub(crate) fn execute_plan(plan: &RunPlan, keeps_lines: bool) -> (RunReport, Vec
     world.run_until(plan.times.end_micros, look);
     let hosts: Vec<u8> = plan.topology.nodes().into_iter().chain([STORE_HOST]).collect();
     world.cut_power(&hosts);
-    let left = RunRemains { plan, world: &world, seen: &seen, ledger: &ledger, stores: &stores };
+    let left = RunArtifacts { plan, world: &world, seen: &seen, ledger: &ledger, stores: &stores };
     let verdict = match trial {
         Some(judge) => evidence::with_panics(judge(&world)),
         None => evidence::check_run(&left),

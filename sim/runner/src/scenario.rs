@@ -17,7 +17,7 @@ use sim_checks::Evidence;
 use sim_world::HostContext;
 use sim_world::fault::{CLASSES, PlannedFault};
 
-use crate::hooks::{HookNote, HookPart};
+use crate::hooks::{HookNote, HookConfig};
 use crate::hospital::SharedLedger;
 use crate::plan::{PlanOverrides, RunPlan};
 use crate::protocol_clients::{HttpRequest, MllpConnection, http};
@@ -170,7 +170,7 @@ pub(crate) struct Scenario {
     /// Explicitly scheduled faults, which replace the generated ones.
     fault: Vec<PlannedFault>,
     /// The hook and its number of clients.
-    hook: Option<HookPart>,
+    hook: Option<HookConfig>,
 }
 
 impl Scenario {
@@ -232,7 +232,7 @@ impl Scenario {
 
 /// Returns the host program of a hook client.
 pub(crate) fn hook_program(
-    part: HookPart,
+    part: HookConfig,
     number: u32,
     nodes: Vec<u8>,
     begins_micros: u64,

@@ -64,7 +64,7 @@ fn batch_signed_heads_verify_individually() {
         }
     }
     let alone = together(1).remove(0).encode();
-    assert_eq!(alone.len(), SignedTreeHead::ENCODED_ALONE_BYTES);
+    assert_eq!(alone.len(), SignedTreeHead::ENCODED_UNBATCHED_BYTES);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Device-to-patient association. A device is associated with at most one patient at any instant
 //! (DEV-1), and both affected patients are notified of a change.
 
-use actors_core::{AuditNote, Context, Decision, Effect, RecordFormat, Rejection};
+use actors_core::{AuditDescription, Context, Decision, Effect, RecordFormat, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::{EntityId, EntityKind};
@@ -21,7 +21,7 @@ pub(super) fn decide_associate(
     at: Timestamp,
     form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Update, "device-associate");
+    let audit = AuditDescription::new(AuditAction::Update, "device-associate");
     let is_own_tenant = patient.tenant() == context.entity.tenant();
     if patient.kind() != EntityKind::Patient || !is_own_tenant {
         let reason = "a device can only be associated with a patient of its own tenant";
@@ -60,7 +60,7 @@ fn decide_backdated(
     context: &Context<'_>,
     patient: EntityId,
     at: Timestamp,
-    audit: AuditNote,
+    audit: AuditDescription,
 ) -> Result<Decision<Device>, Rejection> {
     let past = state.past_associations.iter().filter(|(_, from, to)| from < to);
     let current = state.association.iter().map(|(one, since)| (one, since));
@@ -106,7 +106,7 @@ pub(super) fn decide_dissociate(
     at: Timestamp,
     form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Update, "device-dissociate");
+    let audit = AuditDescription::new(AuditAction::Update, "device-dissociate");
     match (&state.association, state.past_associations.last()) {
         (Some((_, since)), _) if at < *since => Err(overlap(audit)),
         (Some((patient, _)), _) => Ok(end_current(state, context, patient, at, audit, form)),
@@ -128,7 +128,7 @@ pub(super) fn decide_ended(
     since: Timestamp,
     at: Timestamp,
 ) -> Decision<Device> {
-    let audit = AuditNote::new(AuditAction::Update, "device-association-ended");
+    let audit = AuditDescription::new(AuditAction::Update, "device-association-ended");
     let at = at.max(since);
     if state.association.as_ref().is_some_and(|(one, start)| one == patient && *start == since) {
         return end_current(state, context, patient, at, audit, RecordFormat::Fourth);
@@ -141,7 +141,7 @@ fn end_current(
     context: &Context<'_>,
     patient: &EntityId,
     at: Timestamp,
-    audit: AuditNote,
+    audit: AuditDescription,
     form: RecordFormat,
 ) -> Decision<Device> {
     let mut effects = vec![association_notice(context.entity, patient, Association::Ended(at))];
@@ -168,7 +168,7 @@ fn shorten_past(
     patient: &EntityId,
     since: Timestamp,
     at: Timestamp,
-    audit: AuditNote,
+    audit: AuditDescription,
 ) -> Decision<Device> {
     let association = state.association.clone();
     let reply = Reply::Associated { previous: None, current: association.clone() };
@@ -185,7 +185,7 @@ fn shorten_past(
     }
 }
 
-fn overlap(audit: AuditNote) -> Rejection {
+fn overlap(audit: AuditDescription) -> Rejection {
     let reason = "the device has a later association; associations must not overlap";
     Rejection::invalid(ErrorCode::BadRequest, reason, audit)
 }

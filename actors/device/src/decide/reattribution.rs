@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use actors_core::{AuditNote, Context, Decision, Effect, Notice};
+use actors_core::{AuditDescription, Context, Decision, Effect, Notice};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{Observation, ObservationStatus, ObservationValue, ResultDetails};
 use schema_types::device::{ClockStep, DeviceNotice, Reattribution, moved_observation_id};
@@ -113,7 +113,7 @@ pub(super) fn decide_reattribute(
     }
     let event = Event::ValuesReattributed { holder: scope.holder, count };
     let events = if effects.is_empty() { Vec::new() } else { vec![event] };
-    let audit = AuditNote::new(AuditAction::Update, "device-reattribute");
+    let audit = AuditDescription::new(AuditAction::Update, "device-reattribute");
     Decision { events, effects, reply: Reply::Done, audit }
 }
 

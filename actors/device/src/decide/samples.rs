@@ -1,6 +1,6 @@
 //! Processes sample batches: updates the device status and attributes observations to patients.
 
-use actors_core::{AuditNote, Context, Decision, RecordFormat, Rejection};
+use actors_core::{AuditDescription, Context, Decision, RecordFormat, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::Observation;
 use schema_types::device::SampleSummary;
@@ -22,7 +22,7 @@ pub(super) fn decide_record_samples(
     observations: Vec<Observation>,
     form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Create, "device-samples");
+    let audit = AuditDescription::new(AuditAction::Create, "device-samples");
     if observations.len() > OBSERVATIONS_PER_BATCH_MAX {
         let reason =
             format!("a batch may contain at most {OBSERVATIONS_PER_BATCH_MAX} observations");
@@ -37,7 +37,7 @@ pub(super) fn decide_samples_seen(
     summary: SampleSummary,
     form: RecordFormat,
 ) -> Result<Decision<Device>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Create, "device-samples-seen");
+    let audit = AuditDescription::new(AuditAction::Create, "device-samples-seen");
     Ok(decide_batch(state, context, summary, Vec::new(), audit, form))
 }
 
@@ -46,7 +46,7 @@ fn decide_batch(
     context: &Context<'_>,
     mut summary: SampleSummary,
     observations: Vec<Observation>,
-    audit: AuditNote,
+    audit: AuditDescription,
     form: RecordFormat,
 ) -> Decision<Device> {
     summary.battery_percent =

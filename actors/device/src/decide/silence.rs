@@ -1,7 +1,7 @@
 //! The inactivity alarm (DEV-5): a durable timer set to three intervals after the last batch
 //! arrived. When it fires, the state is checked to confirm that the device is inactive.
 
-use actors_core::{AuditNote, Context, Decision, Effect, Rejection};
+use actors_core::{AuditDescription, Context, Decision, Effect, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityId;
@@ -20,7 +20,7 @@ pub(super) fn decide_set_interval(
     context: &Context<'_>,
     interval_micros: i64,
 ) -> Result<Decision<Device>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Update, "device-interval");
+    let audit = AuditDescription::new(AuditAction::Update, "device-interval");
     if !(0..=INTERVAL_MICROS_MAX).contains(&interval_micros) {
         let reason =
             format!("the interval must be between 0 and {INTERVAL_MICROS_MAX} microseconds");
@@ -45,7 +45,7 @@ pub(super) fn decide_silence_due(
     context: &Context<'_>,
     due: Timestamp,
 ) -> Decision<Device> {
-    let audit = AuditNote::new(AuditAction::Execute, "device-silence");
+    let audit = AuditDescription::new(AuditAction::Execute, "device-silence");
     let mut decision = unchanged_decision(Reply::Done, audit);
     // A device that has never sent data raises the alarm only if it is associated with a patient.
     let is_missed = state.last_received_at.is_some() || state.association.is_some();

@@ -1,7 +1,7 @@
 //! Bed status updates. The update with the latest timestamp applies, regardless of arrival order
 //! (FAC-3).
 
-use actors_core::{AuditNote, Decision, Rejection};
+use actors_core::{AuditDescription, Decision, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::facility::{BedKey, BedStatus};
@@ -20,7 +20,7 @@ pub(super) fn decide_set_bed_status(
     status: BedStatus,
     at: Timestamp,
 ) -> Result<Decision<Facility>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Update, "facility-bed-status");
+    let audit = AuditDescription::new(AuditAction::Update, "facility-bed-status");
     if bed.ward.is_empty() || bed.bed.is_empty() {
         let reason = "both the ward and the bed must be specified";
         return Err(Rejection::invalid(ErrorCode::BadRequest, reason, audit));

@@ -2,7 +2,7 @@
 //! contains the complete encounter, so reordered and duplicate messages are harmless (FAC-1).
 
 use actors_core::encounter::movement_order;
-use actors_core::{AuditNote, Context, Decision, RecordFormat, Rejection};
+use actors_core::{AuditDescription, Context, Decision, RecordFormat, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{Location, Movement};
 use schema_types::error_code::ErrorCode;
@@ -16,7 +16,7 @@ use crate::event::Event;
 use crate::eviction::plan_eviction;
 use crate::limits::{
     EVICT_AT_ADT_EVENTS, EVICT_AT_ENCOUNTERS, EVICTION_BATCH_MAX, EVICTION_SCAN_INTERVAL,
-    LIVE_ENCOUNTERS_MAX, MOVEMENTS_MAX, MOVEMENTS_PER_STAY_MAX, NAME_BYTES_MAX,
+    LIVE_ENCOUNTERS_MAX, MOVEMENTS_MAX, ADT_EVENTS_PER_ENCOUNTER_MAX, NAME_BYTES_MAX,
 };
 use crate::locations::Site;
 use crate::state::State;
@@ -28,7 +28,7 @@ pub(super) fn decide_encounter_changed(
     mut stay: Stay,
     form: RecordFormat,
 ) -> Result<Decision<Facility>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Update, "facility-stay");
+    let audit = AuditDescription::new(AuditAction::Update, "facility-stay");
     let is_own_tenant = stay.patient.tenant() == context.entity.tenant();
     if stay.patient.kind() != EntityKind::Patient || !is_own_tenant {
         let reason = "the encounter must belong to a patient of the same tenant";
@@ -97,7 +97,7 @@ fn exceeds_limits(room: LimitUsage, known: Option<&Stay>, stay: &Stay) -> bool {
     let added = stay.movements.len().saturating_sub(before);
     let is_one_too_many = known.is_none() && room.stays >= LIVE_ENCOUNTERS_MAX;
     is_one_too_many
-        || stay.movements.len() > MOVEMENTS_PER_STAY_MAX
+        || stay.movements.len() > ADT_EVENTS_PER_ENCOUNTER_MAX
         || stay.movements.iter().any(has_long_name)
         || (added > 0 && room.movements + added > MOVEMENTS_MAX)
 }

@@ -1,6 +1,6 @@
 //! Read-only queries. They require a purpose of use and are audited (AUD-1).
 
-use actors_core::{AuditNote, Context, Decision, Rejection, purpose, resource};
+use actors_core::{AuditDescription, Context, Decision, Rejection, purpose, resource};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::ResourceKey;
 use schema_types::error_code::ErrorCode;
@@ -23,7 +23,7 @@ pub(super) fn decide_read(
     context: &Context<'_>,
     read: Read,
 ) -> Result<Decision<Facility>, Rejection> {
-    let audit = AuditNote::new(AuditAction::Read, operation(&read));
+    let audit = AuditDescription::new(AuditAction::Read, operation(&read));
     if let Err(refused) = purpose::check(context.purpose) {
         let code = purpose::PurposeRefused::CODE;
         return Err(Rejection::denied(code, refused.to_string(), audit));

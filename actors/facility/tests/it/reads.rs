@@ -2,7 +2,7 @@
 
 use actors_core::{Effect, Entity, IndexEntry};
 use actors_facility::command::{Read, Reply, ResourceFacts, ResourceWrite, WriteMode};
-use actors_facility::limits::{MOVEMENTS_PER_STAY_MAX, SERIES_POINTS_MAX, WRITES_PER_COMMAND_MAX};
+use actors_facility::limits::{ADT_EVENTS_PER_ENCOUNTER_MAX, SERIES_POINTS_MAX, WRITES_PER_COMMAND_MAX};
 use actors_facility::{Command, Facility};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{MovementKind, ResourceKey};
@@ -54,7 +54,7 @@ fn fac_6_a_directory_keeps_versions() {
 #[test]
 fn fac_7_exceeding_a_limit_is_rejected_with_entity_limit() {
     let mut harness = Harness::default();
-    let long = vec![movement(MovementKind::Update, 1, "MED1"); MOVEMENTS_PER_STAY_MAX + 1];
+    let long = vec![movement(MovementKind::Update, 1, "MED1"); ADT_EVENTS_PER_ENCOUNTER_MAX + 1];
     let endless = vec![movement(MovementKind::Admit, 1, &"W".repeat(300))];
     let many = vec![write("a", WriteMode::Create, "1", None); WRITES_PER_COMMAND_MAX + 1];
     for command in [stay_changed("a", 1, long), stay_changed("a", 1, endless), store(many)] {

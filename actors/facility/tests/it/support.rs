@@ -76,7 +76,7 @@ impl Harness {
             sequence: self.journal.len() as u64,
         };
         let form = self.form.unwrap_or(RecordFormat::NEWEST);
-        let decision = Facility::decide_in_form(&self.state, &context, command, form)?;
+        let decision = Facility::decide_in_format(&self.state, &context, command, form)?;
         for event in &decision.events {
             Facility::evolve(&mut self.state, event);
             self.journal.push(event.clone());

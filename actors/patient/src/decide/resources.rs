@@ -48,7 +48,7 @@ pub(super) fn decide_store_resources(
     let mut stored = plan.stored.into_iter();
     for (version, mut meaning) in plan.versions.iter().zip(meanings) {
         if version.outcome == WriteOutcome::Unchanged {
-            renew_marks(draft, &version.key, meaning.marks);
+            refresh_access_marks(draft, &version.key, meaning.marks);
             continue;
         }
         if let Some(meta) = stored.next() {
@@ -129,7 +129,7 @@ pub(super) fn record_access_marks(
 
 /// Updates the `AccessMarks` of an unchanged resource, because an earlier release may have derived
 /// different ones from the same content. A restricting label is never removed.
-fn renew_marks(draft: &mut PendingDecision<'_>, key: &ResourceKey, mut marks: AccessMarks) {
+fn refresh_access_marks(draft: &mut PendingDecision<'_>, key: &ResourceKey, mut marks: AccessMarks) {
     if draft.resource(key).is_none_or(|meta| meta.deleted) {
         return;
     }

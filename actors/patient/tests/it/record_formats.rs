@@ -15,7 +15,7 @@ use schema_types::quantity::Quantity;
 use crate::support::{World, adt, key, minute, patient, provenance, report, value};
 
 fn in_form(mut command: Command, form: RecordFormat) -> Result<Command, ErrorCode> {
-    Patient::put_in_form(&mut command, form).map_err(|refused| refused.code)?;
+    Patient::convert_to_format(&mut command, form).map_err(|refused| refused.code)?;
     Ok(command)
 }
 

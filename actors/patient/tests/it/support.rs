@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use actors_core::{
-    AuditNote, Context, Effect, Entity, IndexEntry, Notice, RecordFormat, Rejection,
+    AuditDescription, Context, Effect, Entity, IndexEntry, Notice, RecordFormat, Rejection,
 };
 use actors_patient::command::{ObservationReport, Reply};
 use actors_patient::decide::{ReportPreview, preview_report};
@@ -55,7 +55,7 @@ pub(crate) struct Outcome {
     pub(crate) events: Vec<Event>,
     pub(crate) effects: Vec<Effect>,
     pub(crate) reply: Reply,
-    pub(crate) audit: AuditNote,
+    pub(crate) audit: AuditDescription,
 }
 
 impl Outcome {
@@ -101,14 +101,14 @@ impl World {
             message: None,
             sequence: u64::try_from(record.journal.len()).unwrap(),
         };
-        let again = Patient::decide_in_form(&record.state, &context, command.clone(), self.form);
+        let again = Patient::decide_in_format(&record.state, &context, command.clone(), self.form);
         let mut preview = None;
         let is_report = matches!(command, Command::ApplyAdt(_) | Command::RecordObservations(_));
         if is_report && self.form == RecordFormat::NEWEST {
             preview = preview_report(record.state.clone(), &context, command.clone());
             assert_eq!(preview.is_some(), again.is_ok(), "the preview rejects the same reports");
         }
-        let decision = Patient::decide_in_form(&record.state, &context, command, self.form)?;
+        let decision = Patient::decide_in_format(&record.state, &context, command, self.form)?;
         let again = again.expect("the same decision");
         assert_eq!((&again.events, &again.effects), (&decision.events, &decision.effects), "pure");
         for event in &decision.events {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::commit::core::Core;
 use crate::error::SubmitError;
-use crate::limits::{FORWARD_PAUSE_MS, FORWARD_PAUSE_MS_MAX};
+use crate::limits::{FORWARD_BACKOFF_MS, FORWARD_BACKOFF_MS_MAX};
 
 /// A caller's deadline and current backoff interval.
 pub(crate) struct Backoff {
@@ -22,7 +22,7 @@ impl Backoff {
     }
 
     pub(crate) fn until(deadline: Instant) -> Self {
-        Self { deadline, pause_ms: FORWARD_PAUSE_MS }
+        Self { deadline, pause_ms: FORWARD_BACKOFF_MS }
     }
 
     pub(crate) fn remaining_ms(&self) -> u64 {
@@ -50,12 +50,12 @@ impl Backoff {
         if !core.lifecycle.wait_ms(self.pause_ms).await {
             return Err(SubmitError::ShuttingDown);
         }
-        self.pause_ms = (self.pause_ms * 2).min(FORWARD_PAUSE_MS_MAX);
+        self.pause_ms = (self.pause_ms * 2).min(FORWARD_BACKOFF_MS_MAX);
         Ok(())
     }
 }
 
 fn deadline_error() -> SubmitError {
     let what = "shards on the move";
-    SubmitError::Overloaded { what, retry_after_ms: FORWARD_PAUSE_MS_MAX }
+    SubmitError::Overloaded { what, retry_after_ms: FORWARD_BACKOFF_MS_MAX }
 }

@@ -126,7 +126,7 @@ impl Group {
             return Err(SubmitError::ShuttingDown);
         }
         check_names(&envelope.header)?;
-        node.core.put_in_form::<E>(&mut envelope.command)?;
+        node.core.convert_to_format::<E>(&mut envelope.command)?;
         let entity = envelope.header.entity.clone();
         if self.last.as_ref().is_some_and(|last| *last >= entity) {
             return Err(SubmitError::Precondition);

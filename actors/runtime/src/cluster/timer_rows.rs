@@ -11,7 +11,7 @@ use schema_wire::journal::TimerRecord;
 
 use crate::commit::ownership::{Fence, HeldShard};
 use crate::error::SubmitError;
-use crate::limits::TIMERS_PER_TURN_MAX;
+use crate::limits::TIMERS_PER_POLL_MAX;
 use crate::rows::entity_ref;
 
 /// Moves a former shard's timers to this shard if their hashes are in its range.
@@ -31,7 +31,7 @@ pub(crate) async fn inherit(
         let Fence::Ours(fence) = held.fence(&*snapshot).await? else {
             return Err(SubmitError::NotServed { shard: Some(held.shard.0) });
         };
-        let query = RangeQuery::forward(rest.clone(), TIMERS_PER_TURN_MAX);
+        let query = RangeQuery::forward(rest.clone(), TIMERS_PER_POLL_MAX);
         let page = snapshot.range(query.clone()).await?;
         let mut transaction = Transaction::at(store, snapshot);
         transaction.add_read_conflict(fence);
@@ -63,7 +63,7 @@ pub(crate) async fn move_to_current_shards(
     let mut rest = keys::timers_due(shard.0, i64::MAX);
     loop {
         let snapshot = store.begin().await?;
-        let query = RangeQuery::forward(rest.clone(), TIMERS_PER_TURN_MAX);
+        let query = RangeQuery::forward(rest.clone(), TIMERS_PER_POLL_MAX);
         let page = snapshot.range(query.clone()).await?;
         let mut transaction = Transaction::at(store, snapshot);
         let mut is_moved = false;

@@ -41,7 +41,7 @@ use crate::commit::ownership::{Fence, HeldShard, Ownership};
 use crate::commit::shards::ServedShards;
 use crate::commit::unit::{CommitFailure, Unit, Work};
 use crate::limits::{
-    BATCH_BYTES_WANTED_MAX, BATCH_SHARE_DIVISOR, BATCH_UNITS_FEW, COMMIT_QUEUE_UNITS_MAX,
+    BATCH_BYTES_TARGET, BATCH_SHARE_DIVISOR, BATCH_UNITS_FEW, COMMIT_QUEUE_UNITS_MAX,
     COMMITS_IN_FLIGHT_MAX,
 };
 use crate::metrics::Metrics;
@@ -242,7 +242,7 @@ impl Pipeline {
     /// limits.
     fn take_batch(&mut self) -> Vec<Work> {
         let most = self.units_max();
-        let wanted = squeezed("batch-bytes", BATCH_BYTES_WANTED_MAX, 1_024);
+        let wanted = squeezed("batch-bytes", BATCH_BYTES_TARGET, 1_024);
         let is_full = self.parts.metrics.store_is_full.get() > 0;
         let (mut count, mut bytes, mut reads) = (0, 0, false);
         for work in self.waiting.iter().take(most) {

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 
 use crate::commit::admission::{Admission, Permit, Urgency};
 use crate::commit::committer::CommitterHandle;
-use crate::commit::form_barrier::FormBarrier;
+use crate::commit::form_barrier::FormatBarrier;
 use crate::commit::lifecycle::Lifecycle;
 use crate::commit::marks::{Marks, Renewal};
 use crate::commit::outbox_queue::OutboxQueue;
@@ -46,7 +46,7 @@ pub(crate) struct Core {
     pub(crate) outbox: OutboxQueue,
     /// The current generation of the time index (see `rows/time_index/generation.rs`).
     pub(crate) generation: Generation,
-    pub(crate) barrier: FormBarrier,
+    pub(crate) barrier: FormatBarrier,
 }
 
 impl Core {
@@ -75,14 +75,14 @@ impl Core {
     /// # Errors
     /// Returns [`SubmitError::Rejected`] if the command cannot be used until the upgrade has
     /// finished.
-    pub(crate) fn put_in_form<E: Entity>(
+    pub(crate) fn convert_to_format<E: Entity>(
         &self,
         command: &mut E::Command,
     ) -> Result<(), SubmitError> {
         match self.barrier.form() {
             RecordFormat::Fourth | RecordFormat::Fifth => Ok(()),
             form @ (RecordFormat::First | RecordFormat::Second | RecordFormat::Third) => {
-                Ok(E::put_in_form(command, form)?)
+                Ok(E::convert_to_format(command, form)?)
             }
         }
     }
@@ -169,7 +169,7 @@ impl Core {
     /// Fences off pending atomic groups by replacing a shard's fencing token. Retries until no
     /// group prepared under the token `given` can commit or, if that is `None`, no group prepared
     /// so far. Returns `false` if the node shuts down first.
-    pub(crate) async fn stop_waiting(&self, shard: ShardId, given: Option<&Bytes>) -> bool {
+    pub(crate) async fn fence_pending_groups(&self, shard: ShardId, given: Option<&Bytes>) -> bool {
         loop {
             match self.marks.renew(&self.store, shard, given).await {
                 Ok(Renewal::Done) => {

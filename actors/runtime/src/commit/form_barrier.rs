@@ -8,19 +8,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use actors_core::RecordFormat;
 
 /// A callback that returns the format version that all nodes can read.
-pub type CommonForm = Box<dyn Fn() -> RecordFormat + Send + Sync>;
+pub type CommonFormatFn = Box<dyn Fn() -> RecordFormat + Send + Sync>;
 
 /// Restricts the format version that a node writes during a rolling upgrade.
 #[derive(Default)]
-pub(crate) struct FormBarrier {
-    common: OnceLock<CommonForm>,
+pub(crate) struct FormatBarrier {
+    common: OnceLock<CommonFormatFn>,
     /// Whether the barrier has been lifted, which avoids querying the cluster in the common case.
     is_open: AtomicBool,
 }
 
-impl FormBarrier {
+impl FormatBarrier {
     /// Installs the callback. Only the first call has an effect.
-    pub(crate) fn set_common_version(&self, common: CommonForm) {
+    pub(crate) fn set_common_version(&self, common: CommonFormatFn) {
         drop(self.common.set(common));
     }
 

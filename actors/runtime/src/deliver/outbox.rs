@@ -39,7 +39,7 @@ const SWEEP_MS: u64 = 500;
 const SWEEP_SOON_MS: u64 = 5;
 /// The number of intervals after which a sweep runs even if none was requested. A commit with an
 /// unknown result may take effect after all the sweeps that it triggered (LIVE-1).
-const TURNS_UNTIL_SWEEP: u32 = 10;
+const INTERVALS_UNTIL_SWEEP: u32 = 10;
 /// The maximum number of queued messages at which a sweep may start, because a sweep queues those
 /// messages again.
 const QUEUED_FOR_SWEEP_MAX: usize = OUTBOX_LANES * OUTBOX_LANE_MAX / 8;
@@ -66,7 +66,7 @@ pub(crate) fn start(node: &Arc<Node>, lanes: OutboxLanes) {
                 continue;
             }
             let is_asked = node.core.outbox.take_overflow();
-            if is_asked || turns >= TURNS_UNTIL_SWEEP {
+            if is_asked || turns >= INTERVALS_UNTIL_SWEEP {
                 turns = 0;
                 sweep(&node).await;
             }

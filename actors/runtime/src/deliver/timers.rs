@@ -19,7 +19,7 @@ use crate::deliver::outbox::SYSTEM_PURPOSE;
 use crate::entity::command::Attachments;
 use crate::entity::residents::HostedEntity;
 use crate::error::SubmitError;
-use crate::limits::TIMERS_PER_TURN_MAX;
+use crate::limits::TIMERS_PER_POLL_MAX;
 use crate::rows::timers::timer_index_key;
 
 /// Fires due timers until shutdown.
@@ -41,7 +41,7 @@ async fn fire_due(node: &Arc<Node>, shard: u16) -> Result<(), SubmitError> {
     let now = node.core.now().unix_micros();
     let due = keys::timers_due(shard, now);
     let page = snapshot
-        .range(RangeQuery::forward(due, squeezed("timers", TIMERS_PER_TURN_MAX, 1)))
+        .range(RangeQuery::forward(due, squeezed("timers", TIMERS_PER_POLL_MAX, 1)))
         .await?;
     let mut fired = FuturesUnordered::new();
     for (key, value) in page.items {

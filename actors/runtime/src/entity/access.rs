@@ -10,7 +10,7 @@ use actors_core::access::{
 };
 use actors_core::consent::{self, ConsentQuery};
 use actors_core::purpose::WithheldData;
-use actors_core::{AuditNote, ERASE, Entity, Header, RECORD_CONSENT, Rejection};
+use actors_core::{AuditDescription, ERASE, Entity, Header, RECORD_CONSENT, Rejection};
 use schema_env::Clock;
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
@@ -79,7 +79,7 @@ impl AccessControl {
         &self,
         request: AccessRequest<'_>,
         entity: &EntityId,
-        note: &AuditNote,
+        note: &AuditDescription,
         facts: impl FnOnce() -> Facts,
     ) -> Result<(), Rejection> {
         let nothing = Grant::default();
@@ -128,7 +128,7 @@ impl AccessControl {
         entity: &EntityId,
         facts: Facts,
     ) -> bool {
-        let note = AuditNote::new(AuditAction::Read, READ_ALERTS);
+        let note = AuditDescription::new(AuditAction::Read, READ_ALERTS);
         let has_critical_alert = facts.has_critical_alert;
         let facts = || Facts { has_critical_alert: false, ..facts };
         has_critical_alert && self.check(request, entity, &note, facts).is_err()
@@ -140,7 +140,7 @@ impl AccessControl {
         &self,
         request: AccessRequest<'_>,
         entity: &EntityId,
-        note: &AuditNote,
+        note: &AuditDescription,
         facts: &Facts,
     ) -> Result<(), Rejection> {
         let nothing = Grant::default();
@@ -184,7 +184,7 @@ impl AccessControl {
         request: AccessRequest<'_>,
         grant: &Grant,
         entity: &EntityId,
-        note: &AuditNote,
+        note: &AuditDescription,
         facts: &Facts,
     ) -> Option<ConsentDecision> {
         let is_emergency = grant.is_emergency
@@ -200,7 +200,7 @@ impl AccessControl {
         request: AccessRequest<'_>,
         grant: &Grant,
         entity: &EntityId,
-        note: &AuditNote,
+        note: &AuditDescription,
         facts: &Facts,
     ) -> ConsentDecision {
         if facts.consents.is_empty() {
@@ -249,7 +249,7 @@ impl AccessControl {
         state: &E::State,
     ) -> Vec<String> {
         let is_withheld = |facts: Facts| {
-            let note = AuditNote::new(AuditAction::Read, "labelled");
+            let note = AuditDescription::new(AuditAction::Read, "labelled");
             self.check(request, entity, &note, || facts).is_err()
         };
         let parts = E::labelled_parts(state).into_iter();
@@ -288,7 +288,7 @@ impl AccessControl {
     }
 }
 
-fn reads_critical_alert(note: &AuditNote, facts: &Facts) -> bool {
+fn reads_critical_alert(note: &AuditDescription, facts: &Facts) -> bool {
     facts.has_critical_alert && note.operation == READ_ALERTS
 }
 

@@ -70,7 +70,7 @@ async fn forget_failed<E: HostedEntity>(entities: Arc<Entities>, slot: Arc<Slot<
     let entity = &slot.residency.entity;
     if slot.residency.is_held()
         && let Ok(shard) = entities.core.shard_of(entity)
-        && !entities.core.stop_waiting(shard, None).await
+        && !entities.core.fence_pending_groups(shard, None).await
     {
         return;
     }

@@ -10,7 +10,7 @@ mod idempotency_filter;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use actors_core::{AuditNote, ConsentChange, Context, Decision, Effect, Entity, Envelope, Header};
+use actors_core::{AuditDescription, ConsentChange, Context, Decision, Effect, Entity, Envelope, Header};
 use actors_store::{Mutation, keys};
 use bytes::Bytes;
 use idempotency_filter::IdempotencyFilter;
@@ -252,7 +252,7 @@ impl<E: Entity> Decider<E> {
             consent_change != ConsentChange::Only && self.changes_withheld(node, &header, &command);
         let command = self.with_labels_kept(node, &header, command);
         let state = withheld.as_ref().unwrap_or(&self.state);
-        let decided = E::decide_in_form(state, &context, command, node.core.barrier.form());
+        let decided = E::decide_in_format(state, &context, command, node.core.barrier.form());
         // Check access even if the command was rejected, because the rejection could reveal data.
         let note = decided.as_ref().map_or_else(|rejection| &rejection.audit, |one| &one.audit);
         if consent_change != ConsentChange::Only
@@ -294,7 +294,7 @@ impl<E: Entity> Decider<E> {
     fn audit(
         &self,
         header: &Header,
-        note: AuditNote,
+        note: AuditDescription,
         outcome: AuditOutcome,
         sequence: u64,
         events: usize,

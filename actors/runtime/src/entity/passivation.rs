@@ -18,8 +18,8 @@ use crate::entity::actor::{EntityMessage, SnapshotPermits};
 use crate::entity::registry::{Cursor, PARTS, Removal, Slot};
 use crate::entity::residents::{Entities, HostedEntity};
 use crate::limits::{
-    PASSIVATION_EVENTS_MAX, PASSIVATION_PAUSE_MS, PASSIVATION_QUEUE_MAX, PASSIVATION_TURN_MS,
-    PASSIVATIONS_AT_ONCE_MAX, SWEEP_SLOTS_MAX, SWEEP_TURNS,
+    PASSIVATION_EVENTS_MAX, PASSIVATION_PAUSE_MS, PASSIVATION_QUEUE_MAX, PASSIVATION_INTERVAL_MS,
+    PASSIVATIONS_AT_ONCE_MAX, SWEEP_SLOTS_MAX, SWEEP_ITERATIONS,
 };
 
 struct Passivator<E: HostedEntity> {
@@ -39,7 +39,7 @@ pub(crate) async fn passivate<E: HostedEntity>(entities: Arc<Entities>) {
     let mut passivator =
         Passivator::<E> { entities: Arc::clone(&entities), evicted, drowsy, cursor, rests };
     let registry = E::registry(&entities);
-    let mut ticks = interval(Duration::from_millis(PASSIVATION_TURN_MS));
+    let mut ticks = interval(Duration::from_millis(PASSIVATION_INTERVAL_MS));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let is_tick = tokio::select! {
@@ -94,7 +94,7 @@ impl<E: HostedEntity> Passivator<E> {
     /// cache. This finds long-idle entities and those that did not fit in the eviction queue.
     fn sweep(&mut self) {
         let registry = E::registry(&self.entities);
-        let mut left = (registry.len().max(PARTS) / SWEEP_TURNS).min(SWEEP_SLOTS_MAX);
+        let mut left = (registry.len().max(PARTS) / SWEEP_ITERATIONS).min(SWEEP_SLOTS_MAX);
         while left > 0 {
             let slots = registry.walk(&mut self.cursor, left);
             // Count an empty partition as one, because it still costs a lock.

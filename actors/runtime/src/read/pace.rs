@@ -34,7 +34,7 @@ pub struct Pace {
     /// startup.
     pub over_ms: u64,
     /// Activity per shard, for the shards that the node serves or has committed to.
-    pub shards: BTreeMap<u16, ShardPace>,
+    pub shards: BTreeMap<u16, ShardActivity>,
     /// CPU usage, in thousandths of one CPU.
     pub processor: Option<u64>,
     /// Memory in use, bytes.
@@ -60,7 +60,7 @@ pub struct Pace {
 /// One shard's activity and resident entities.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct ShardPace {
+pub struct ShardActivity {
     /// The number of commits that changed data.
     pub changes: u64,
     /// The number of changes plus reads.
@@ -145,12 +145,12 @@ impl CounterSample {
         Some(CommitPercentiles { median_micros, p99_micros })
     }
 
-    fn shards_since(&self, before: &Self) -> BTreeMap<u16, ShardPace> {
+    fn shards_since(&self, before: &Self) -> BTreeMap<u16, ShardActivity> {
         let grown = self.shards.iter().map(|(shard, now)| {
             let then = before.shards.get(shard).copied().unwrap_or_default();
             let changes = now.changes.saturating_sub(then.changes);
             let accesses = now.accesses.saturating_sub(then.accesses);
-            (shard.0, ShardPace { changes, accesses, ..ShardPace::default() })
+            (shard.0, ShardActivity { changes, accesses, ..ShardActivity::default() })
         });
         grown.filter(|(_, pace)| pace.accesses > 0).collect()
     }

@@ -11,7 +11,7 @@ use schema_types::time::Timestamp;
 use schema_wire::journal::{JournalRecord, SnapshotRecord};
 
 use crate::error::SubmitError;
-use crate::limits::{PAGE_ITEMS_MAX, REPEAT_EVENTS_MAX};
+use crate::limits::{PAGE_ITEMS_MAX, DUPLICATE_REPLAY_EVENTS_MAX};
 use crate::rows::blob;
 use crate::rows::entity_ref;
 use crate::rows::merge::MergeSearch;
@@ -188,7 +188,7 @@ pub(crate) async fn load_until<E: Entity>(
         Some(loaded) => (loaded.state, loaded.sequence),
         None => (E::State::default(), 0),
     };
-    if sequence - from > REPEAT_EVENTS_MAX {
+    if sequence - from > DUPLICATE_REPLAY_EVENTS_MAX {
         return Ok(None);
     }
     let mut reader = JournalReader::new(entity, from + 1);

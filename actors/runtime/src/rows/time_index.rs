@@ -15,7 +15,7 @@ mod walk;
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors_core::Entity;
-use actors_store::keys::{self, Family, MomentPart};
+use actors_store::keys::{self, Family, TimeIndexEntryKind};
 use actors_store::{Mutation, RangeQuery, ReadError, Snapshot};
 use bytes::Bytes;
 use schema_types::ids::{EntityId, ShardId};
@@ -108,7 +108,7 @@ impl JournalWatermark {
         generation: u64,
         events: &[E::Event],
     ) -> Vec<Mutation> {
-        if !E::HAS_MOMENTS || events.is_empty() {
+        if !E::HAS_TIME_INDEX || events.is_empty() {
             return Vec::new();
         }
         if first == 1 {
@@ -125,7 +125,7 @@ impl JournalWatermark {
         }
         let times = times::<E>(events, recorded_at);
         let late = times.iter().filter(|time| !self.is_in_order(*time, recorded_at));
-        rows.extend(late.map(|(at, _)| row(entity, MomentPart::Row, (*at, first))));
+        rows.extend(late.map(|(at, _)| row(entity, TimeIndexEntryKind::Row, (*at, first))));
         match self {
             Self::Unknown { events } => *events = events.saturating_add(count),
             Self::Known { newest, is_new, late_rows, .. } => {
@@ -177,7 +177,7 @@ fn times<E: Entity>(events: &[E::Event], recorded_at: Timestamp) -> EffectiveTim
     times
 }
 
-fn row(entity: &EntityId, part: MomentPart, (at, sequence): (Timestamp, u64)) -> Mutation {
+fn row(entity: &EntityId, part: TimeIndexEntryKind, (at, sequence): (Timestamp, u64)) -> Mutation {
     let place = (at.unix_micros(), sequence);
     Mutation::set(keys::moment(entity_ref(entity), part, place), Bytes::new())
 }
@@ -187,13 +187,13 @@ fn row(entity: &EntityId, part: MomentPart, (at, sequence): (Timestamp, u64)) ->
 fn all_rows<E: Entity>(entity: &EntityId, journal: &JournalRow<E::Event>) -> Vec<Mutation> {
     let JournalRow { record, events } = journal;
     let times = times::<E>(events, record.recorded_at).into_keys();
-    times.map(|at| row(entity, MomentPart::Row, (at, record.sequence))).collect()
+    times.map(|at| row(entity, TimeIndexEntryKind::Row, (at, record.sequence))).collect()
 }
 
 /// Returns the row for a block. The row of the first block also marks the journal as fully indexed
 /// in the given generation.
 fn block_row(entity: &EntityId, place: (Timestamp, u64), generation: u64) -> Mutation {
-    let row = row(entity, MomentPart::Block, place);
+    let row = row(entity, TimeIndexEntryKind::Block, place);
     if let Mutation::Set { key, .. } = &row
         && place.1 == 1
     {
@@ -209,7 +209,7 @@ fn block_row(entity: &EntityId, place: (Timestamp, u64), generation: u64) -> Mut
 pub async fn is_complete(snapshot: &dyn Snapshot, entity: &EntityId) -> Result<bool, ReadError> {
     // The first event of a journal starts a block. A backfill writes that block's row last.
     let first = (Timestamp::MIN.unix_micros(), 1);
-    let first = keys::moment(entity_ref(entity), MomentPart::Block, first);
+    let first = keys::moment(entity_ref(entity), TimeIndexEntryKind::Block, first);
     let Some(value) = snapshot.get(&first).await? else { return Ok(false) };
     Ok(generation::number(&value) >= generation::current(snapshot).await?)
 }
@@ -245,7 +245,7 @@ async fn newest<E: Entity>(
     snapshot: &dyn Snapshot,
     entity: &EntityId,
 ) -> Result<Timestamp, SubmitError> {
-    let blocks = keys::moments(entity_ref(entity), MomentPart::Block);
+    let blocks = keys::moments(entity_ref(entity), TimeIndexEntryKind::Block);
     let last = snapshot.range(RangeQuery::backward(blocks, 1)).await?;
     let Some((key, _)) = last.items.first() else { return Ok(Timestamp::MIN) };
     let (begin, sequence) = walk::parse_position(key)?;

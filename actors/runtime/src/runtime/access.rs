@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use actors_core::access::{Authority, Facts, Grant, PolicyEvaluator};
-use actors_core::{AuditNote, Entity, RECORD_CONSENT};
+use actors_core::{AuditDescription, Entity, RECORD_CONSENT};
 use schema_types::audit::AuditAction;
 use schema_types::ids::EntityId;
 
@@ -33,7 +33,7 @@ impl Runtime {
         entity: &EntityId,
         operation: &str,
     ) -> bool {
-        let note = AuditNote::new(action, operation);
+        let note = AuditDescription::new(action, operation);
         self.access().check(request, entity, &note, Facts::default).is_ok()
     }
 
@@ -46,7 +46,7 @@ impl Runtime {
         entity: &EntityId,
         state: &E::State,
     ) -> bool {
-        let note = AuditNote::new(AuditAction::Read, "search");
+        let note = AuditDescription::new(AuditAction::Read, "search");
         self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
@@ -60,7 +60,7 @@ impl Runtime {
         state: &E::State,
         operation: &str,
     ) -> bool {
-        let note = AuditNote::new(AuditAction::Read, operation);
+        let note = AuditDescription::new(AuditAction::Read, operation);
         self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
@@ -76,7 +76,7 @@ impl Runtime {
         action: AuditAction,
         operation: &str,
     ) -> bool {
-        let note = AuditNote::new(action, operation);
+        let note = AuditDescription::new(action, operation);
         self.access().check(request, entity, &note, || E::facts(entity, state)).is_ok()
     }
 
@@ -96,7 +96,7 @@ impl Runtime {
         facts: Facts,
         operation: &str,
     ) -> bool {
-        let note = AuditNote::new(AuditAction::Read, operation);
+        let note = AuditDescription::new(AuditAction::Read, operation);
         self.access().check(request, entity, &note, || facts).is_ok()
     }
 
@@ -114,7 +114,7 @@ impl Runtime {
             Authority::Granted(grant) => grant.as_ref(),
             Authority::Internal | Authority::Unproven => &nothing,
         };
-        let note = AuditNote::new(AuditAction::Read, "query");
+        let note = AuditDescription::new(AuditAction::Read, "query");
         let facts = E::facts(entity, state);
         if facts.labels.is_empty() {
             return self.access().is_consented(request, grant, entity, &note, &facts).is_some();
@@ -142,7 +142,7 @@ impl Runtime {
             return true;
         }
         let facts = E::facts(entity, state);
-        let note = AuditNote::new(AuditAction::Update, RECORD_CONSENT);
+        let note = AuditDescription::new(AuditAction::Update, RECORD_CONSENT);
         facts.consents.is_empty()
             || self.access().check_consent_change(request, entity, &note, &facts).is_ok()
     }

@@ -49,7 +49,7 @@ impl Runtime {
             return Err(SubmitError::ShuttingDown);
         }
         check_names(&envelope.header)?;
-        core.put_in_form::<E>(&mut envelope.command)?;
+        core.convert_to_format::<E>(&mut envelope.command)?;
         let permit = core.admit(attachments.urgency)?;
         let pending = PendingCommand::<E>::new(envelope, attachments, Some(permit));
         match trace::child(Operation::Submit) {

@@ -110,12 +110,12 @@ impl Forward for Link {
 type Hook = Box<dyn FnMut(&CommitRequest) -> Option<CommitFuture> + Send>;
 
 /// A node's connection to the store, with a hook for intercepting commits.
-pub(super) struct StoreWay {
+pub(super) struct HookedStore {
     store: Arc<MemoryStore>,
     hook: Mutex<Option<Hook>>,
 }
 
-impl StoreWay {
+impl HookedStore {
     /// Installs a commit hook. If the hook returns a future, that future replaces the commit.
     pub(super) fn hook(
         &self,
@@ -125,7 +125,7 @@ impl StoreWay {
     }
 }
 
-impl Store for StoreWay {
+impl Store for HookedStore {
     fn begin(&self) -> ReadFuture<'_, Arc<dyn Snapshot>> {
         self.store.begin()
     }
@@ -140,7 +140,7 @@ impl Store for StoreWay {
 pub(super) struct Cluster {
     pub(super) world: World,
     pub(super) nodes: Vec<Runtime>,
-    pub(super) stores: Vec<Arc<StoreWay>>,
+    pub(super) stores: Vec<Arc<HookedStore>>,
     network: Arc<Network>,
     epochs: Mutex<BTreeMap<ShardId, u64>>,
 }
@@ -161,7 +161,7 @@ impl Cluster {
                 ..RuntimeConfig::default()
             };
             let store =
-                Arc::new(StoreWay { store: Arc::clone(&world.store), hook: Mutex::default() });
+                Arc::new(HookedStore { store: Arc::clone(&world.store), hook: Mutex::default() });
             let node = world.start_over(Arc::clone(&store) as Arc<dyn Store>, config).await;
             stores.push(store);
             node.set_forwarder(Arc::new(Link { from, network: Arc::clone(&network) }));

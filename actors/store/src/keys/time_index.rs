@@ -10,7 +10,7 @@ use crate::tuple::{TupleError, TupleWriter};
 
 /// The kind of a time index entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MomentPart {
+pub enum TimeIndexEntryKind {
     /// A single journal row that contains data effective at the entry's time.
     Row,
     /// A run of journal rows that starts at the entry's sequence number. Their data is effective
@@ -18,7 +18,7 @@ pub enum MomentPart {
     Block,
 }
 
-impl MomentPart {
+impl TimeIndexEntryKind {
     const fn number(self) -> u64 {
         match self {
             Self::Row => 0,
@@ -27,19 +27,19 @@ impl MomentPart {
     }
 }
 
-fn part_of(entity: EntityRef<'_>, part: MomentPart) -> TupleWriter {
+fn part_of(entity: EntityRef<'_>, part: TimeIndexEntryKind) -> TupleWriter {
     of_entity(Family::Moment, entity).unsigned(part.number())
 }
 
 /// Returns the key of a time index entry. `sequence` identifies a journal row.
 #[must_use]
-pub fn moment(entity: EntityRef<'_>, part: MomentPart, (at, sequence): (i64, u64)) -> Bytes {
+pub fn moment(entity: EntityRef<'_>, part: TimeIndexEntryKind, (at, sequence): (i64, u64)) -> Bytes {
     part_of(entity, part).signed(at).unsigned(sequence).finish()
 }
 
 /// Returns the range of an entity's time index entries of one kind.
 #[must_use]
-pub fn moments(entity: EntityRef<'_>, part: MomentPart) -> KeyRange {
+pub fn moments(entity: EntityRef<'_>, part: TimeIndexEntryKind) -> KeyRange {
     KeyRange::prefix(&part_of(entity, part).finish())
 }
 
@@ -48,7 +48,7 @@ pub fn moments(entity: EntityRef<'_>, part: MomentPart) -> KeyRange {
 ///
 /// # Errors
 /// Returns [`TupleError`] if the key is malformed or belongs to another family.
-pub fn parse_moment(key: &[u8]) -> Result<(i64, u64), TupleError> {
+pub fn parse_time_index_key(key: &[u8]) -> Result<(i64, u64), TupleError> {
     let mut reader = open(Family::Moment, key)?;
     read_entity(&mut reader)?;
     reader.unsigned()?;

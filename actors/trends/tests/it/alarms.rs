@@ -5,7 +5,7 @@ use actors_trends::alarms::{AlarmError, CheckedStep, Method, Settings};
 use actors_trends::{Series, Step};
 
 use crate::vectors::{
-    FLEXIBLE, FLEXIBLE_EXPECTED, OF_1996, RARE, RARE_FLEXIBLE, RARE_OF_1996, WEEKS,
+    FLEXIBLE, FLEXIBLE_EXPECTED, FARRINGTON_THRESHOLDS, RARE, RARE_FLEXIBLE, RARE_FARRINGTON_THRESHOLDS, WEEKS,
 };
 use crate::{Chance, date, days};
 
@@ -79,14 +79,14 @@ fn from_week_299(method: Method, counts: &[u16]) -> Vec<CheckedStep> {
 #[test]
 fn farrington_thresholds_match_r_surveillance() {
     let checked = from_week_299(Method::Farrington, &WEEKS);
-    assert_eq!(checked.len(), OF_1996.len());
-    for (found, expected) in checked.iter().zip(OF_1996) {
+    assert_eq!(checked.len(), FARRINGTON_THRESHOLDS.len());
+    for (found, expected) in checked.iter().zip(FARRINGTON_THRESHOLDS) {
         assert!(close(found.threshold, expected), "{found:?} {expected}");
     }
     assert_eq!(alarms(&checked), [330, 362, 363, 384]);
     let rare = from_week_299(Method::Farrington, &RARE);
-    assert_eq!(rare.len(), RARE_OF_1996.len());
-    for (found, (week, threshold)) in rare.iter().zip(RARE_OF_1996) {
+    assert_eq!(rare.len(), RARE_FARRINGTON_THRESHOLDS.len());
+    for (found, (week, threshold)) in rare.iter().zip(RARE_FARRINGTON_THRESHOLDS) {
         assert!(found.at_index == week && close(found.threshold, threshold), "{found:?}");
     }
 }

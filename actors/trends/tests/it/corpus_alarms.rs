@@ -12,13 +12,13 @@ use crate::{Chance, corpus, date};
 
 /// The number of zero counts prepended to a data set that starts at its first case. Real
 /// surveillance data would include them.
-const QUIET_BEFORE: usize = 28;
+const LEADING_ZERO_COUNTS: usize = 28;
 
 fn after_quiet(series: &Series) -> Series {
     let step = series.step();
-    let back = u64::try_from(QUIET_BEFORE).unwrap() * if step == Step::Week { 7 } else { 1 };
+    let back = u64::try_from(LEADING_ZERO_COUNTS).unwrap() * if step == Step::Week { 7 } else { 1 };
     let start = series.time_of(0).checked_sub_days(Days::new(back)).unwrap();
-    let mut values = vec![Some(0.0); QUIET_BEFORE];
+    let mut values = vec![Some(0.0); LEADING_ZERO_COUNTS];
     values.extend(series.values());
     Series::counts(series.name(), start, step, values).unwrap()
 }

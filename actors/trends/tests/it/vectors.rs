@@ -24,7 +24,7 @@ pub(crate) const WEEKS: [u16; 390] = [
 ];
 
 /// `farrington(b = 5, w = 3, alpha = 0.05, powertrans = "2/3")` from week 299 on.
-pub(crate) const OF_1996: [f64; 91] = [
+pub(crate) const FARRINGTON_THRESHOLDS: [f64; 91] = [
     31.8473, 32.5327, 33.7809, 35.0257, 36.1368, 38.3693, 36.2736, 39.0496, 42.0665, 42.2960,
     43.1497, 41.7191, 41.1637, 46.6709, 47.1554, 47.3357, 47.3530, 46.9020, 48.0126, 46.9119,
     45.8405, 46.2016, 40.8831, 40.0647, 39.1620, 42.0708, 36.1334, 34.8352, 33.8907, 32.6826,
@@ -95,7 +95,7 @@ pub(crate) const RARE_FLEXIBLE: [(usize, f64, f64); 10] = [
 ];
 
 /// Week and threshold from `farrington` for `RARE`.
-pub(crate) const RARE_OF_1996: [(usize, f64); 10] = [
+pub(crate) const RARE_FARRINGTON_THRESHOLDS: [(usize, f64); 10] = [
     (339, 2.0588),
     (340, 2.0862),
     (341, 1.9231),

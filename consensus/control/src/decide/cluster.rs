@@ -13,7 +13,7 @@ use crate::command::{ExistingShardLayout, Formation};
 use crate::event::{CommandReply, Event, NodeChange, ShardChange};
 use crate::feature::Feature;
 use crate::limits::{
-    EPOCH_TAKEN_OVER_MAX, FEATURES_MAX, NODES_NAMED_MAX, SHARD_IDS_MAX, SHARDS_MAX,
+    EPOCH_TAKEN_OVER_MAX, FEATURES_MAX, NODES_LISTED_MAX, SHARD_IDS_MAX, SHARDS_MAX,
     SHARDS_TAKEN_OVER_MAX,
 };
 use crate::node::{Node, NodeLifecycle, NodeSpec};
@@ -108,7 +108,7 @@ pub(super) fn activate(state: &ControlState, feature: Feature) -> DecisionResult
     }
     let mut nodes = nodes_lacking_feature(state, feature);
     if !nodes.is_empty() {
-        nodes.truncate(NODES_NAMED_MAX);
+        nodes.truncate(NODES_LISTED_MAX);
         return Err(Refusal::FeatureMissing { feature, nodes }.into());
     }
     accept_with_event(Event::FeatureActivated(feature))

@@ -177,7 +177,7 @@ fn command(world: &World, happening: Happening) -> Option<Command> {
         }
         Repeat(place) => {
             let command = world.log[usize::from(place) % world.log.len()].command.clone();
-            return (!is_lie(world, &command)).then_some(command);
+            return (!is_fabricated_report(world, &command)).then_some(command);
         }
         Invent { node: number, shard: place, epoch, step } => {
             let ShardEpoch { shard, epoch: current } = shard(world, place);
@@ -185,7 +185,7 @@ fn command(world: &World, happening: Happening) -> Option<Command> {
             let step = Step::ALL[usize::from(step) % Step::ALL.len()];
             let node = node(world, number);
             let report = Command::ReportStep(StepReport { node, shard, epoch, step });
-            return (!is_lie(world, &report)).then_some(report);
+            return (!is_fabricated_report(world, &report)).then_some(report);
         }
         Join(_) | Start(_) | LeaseOver(_) | LeaseRenewed(_) | ActOnce(_) | ActUnheard(_)
         | ActAll | Assign | Learn(_) | WakeUp(_) | StoreAhead(..) => return None,
@@ -195,7 +195,7 @@ fn command(world: &World, happening: Happening) -> Option<Command> {
 /// Returns whether a report claims completion of a step that is still due. The model excludes such
 /// reports, because nodes only report steps that they have performed. A fabricated report that is
 /// valid by chance is therefore not proposed.
-fn is_lie(world: &World, command: &Command) -> bool {
+fn is_fabricated_report(world: &World, command: &Command) -> bool {
     let Command::ReportStep(report) = command else { return false };
     let is_due = |action: &DueStep| action.done_by(report.node) == *command;
     world.state.due_actions(report.node).iter().any(is_due)

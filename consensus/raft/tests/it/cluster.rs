@@ -106,11 +106,11 @@ async fn no_acknowledged_command_is_lost_when_the_leader_loses_power() {
             let plane = world.planes[&leader].clone();
             let mut doubtful = Box::pin(put(&plane, 1_000 + round));
             // Poll once, so that the proposal is in flight when the power is cut.
-            let started = futures_now(&mut doubtful).await;
+            let started = poll_future_once(&mut doubtful).await;
             assert!(started.is_none());
             world.crash(leader).await;
             drop(doubtful);
-            world.leader_beside(&[leader]).await;
+            world.leader_other_than(&[leader]).await;
             put(&world.planes[&follower], next).await.unwrap();
             acknowledged.push(next);
             next += 1;
@@ -124,7 +124,7 @@ async fn no_acknowledged_command_is_lost_when_the_leader_loses_power() {
 }
 
 /// Polls a future once and returns its output if it is ready.
-async fn futures_now<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
+async fn poll_future_once<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
     let mut once = std::pin::Pin::new(future);
     std::future::poll_fn(|context| {
         std::task::Poll::Ready(match once.as_mut().poll(context) {
@@ -166,7 +166,7 @@ async fn isolated_leader_acknowledges_nothing() {
         world.isolate(old, cut);
         let read = old_plane.read_linearizable(|ledger| ledger.numbers.len()).await;
         assert_eq!(read, Err(ReadError::NotConfirmed), "{cut:?}");
-        let other = world.leader_beside(&[old]).await;
+        let other = world.leader_other_than(&[old]).await;
         put(&world.planes[&other], 1).await.unwrap();
         let refused = put(&old_plane, 1_000).await.unwrap_err();
         assert_eq!(refused, ProposeError::NoQuorum, "{cut:?}");
@@ -188,7 +188,7 @@ async fn in_flight_proposal_has_unknown_outcome_if_leader_is_isolated() {
     world.isolate(old, Cut::Silent);
     let unknown = put(&world.planes[&old], 1_000).await.unwrap_err();
     assert!(matches!(unknown, ProposeError::OutcomeUnknown { .. }), "{unknown}");
-    let other = world.leader_beside(&[old]).await;
+    let other = world.leader_other_than(&[old]).await;
     put(&world.planes[&other], 1).await.unwrap();
     world.hub.heal();
     until("the old leader follows", || async { world.status(old).await.role == Role::Follower })

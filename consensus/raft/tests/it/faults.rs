@@ -163,7 +163,7 @@ async fn old_leader_rejects_a_new_command_and_old_follower_stops_on_it() {
     assert_eq!(world.plane(2).propose(&new).await, Err(ProposeError::NotUnderstood));
     old.set_voters([1, 2, 3].map(node)).await.unwrap();
     old.set_voters([node(2)]).await.unwrap();
-    world.leader_beside(&[node(1)]).await;
+    world.leader_other_than(&[node(1)]).await;
     assert_eq!(world.plane(2).propose(&new).await.unwrap().bytes, 1);
     let reason = old.stopped().await;
     assert!(matches!(reason, StopReason::Unreadable { .. }), "{reason}");

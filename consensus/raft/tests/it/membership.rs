@@ -61,7 +61,7 @@ async fn leader_can_remove_itself_from_the_voters() {
     let leader = world.leader().await;
     let others: Vec<NodeId> = (1..=4).map(node).filter(|id| *id != leader).collect();
     world.planes[&leader].set_voters(others.clone()).await.unwrap();
-    let next = world.leader_beside(&[leader]).await;
+    let next = world.leader_other_than(&[leader]).await;
     put(&world.planes[&next], 1).await.unwrap();
     world.planes[&next].remove(leader).await.unwrap();
     let members = world.status(next).await.members;

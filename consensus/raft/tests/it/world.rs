@@ -19,7 +19,7 @@ pub(crate) type Plane = ControlPlane<Ledger>;
 pub(crate) const CLUSTER: ClusterId = ClusterId([5; 16]);
 pub(crate) const DIRECTORY: &str = "/raft";
 /// The number of 10 ms steps after which a wait times out.
-const PATIENCE_STEPS: u32 = 6_000;
+const WAIT_STEPS_MAX: u32 = 6_000;
 
 pub(crate) struct World {
     pub(crate) hub: Hub,
@@ -36,7 +36,7 @@ pub(crate) fn node(id: u64) -> NodeId {
 /// Polls until a condition is true, and panics on timeout.
 pub(crate) async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
     let mut steps = tokio::time::interval(Duration::from_millis(10));
-    for _ in 0..PATIENCE_STEPS {
+    for _ in 0..WAIT_STEPS_MAX {
         steps.tick().await;
         if holds().await {
             return;
@@ -153,7 +153,7 @@ impl World {
     }
 
     /// Waits for a leader that is not one of `others`.
-    pub(crate) async fn leader_beside(&self, others: &[NodeId]) -> NodeId {
+    pub(crate) async fn leader_other_than(&self, others: &[NodeId]) -> NodeId {
         let found = std::cell::Cell::new(None);
         until("there is another leader", || async {
             for &id in self.planes.keys().filter(|id| !others.contains(id)) {

@@ -257,7 +257,7 @@ async fn renew_factor(
     let missing = || ApiError::bad_request("this account has no second factor").with_status(404);
     let account = security.account(&name).ok_or_else(missing)?;
     audit_account_change(app, head, AuditAction::Update, "account-second-factor", &name).await?;
-    let account = security.with_new_codes(account);
+    let account = security.with_new_totp_secret(account);
     put(app, &account).await?;
     // Revoke all sessions, because anyone who has the old second factor may be signed in.
     revoke_sessions(security, &known)?;

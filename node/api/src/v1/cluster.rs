@@ -58,7 +58,7 @@ async fn one_shard(app: &App, head: &RequestHead, shard: u16) -> ApiResult {
     let missing = || ApiError::bad_request("there is no such shard").with_status(404);
     let mut found = found.ok_or_else(missing)?;
     if let Some(cluster) = &app.status.cluster {
-        let mut story = cluster.story_of(shard);
+        let mut story = cluster.recent_shard_events(shard);
         step_requests::add_requesters_to_history(
             &mut story,
             &step_requests::steps(app, shard).await?,

@@ -21,7 +21,7 @@ use node_rest::access::{
     audit, begin_list, command, decode_page_token, next_page, read_write_body,
 };
 use node_rest::app::App;
-use node_rest::merge::join_posted;
+use node_rest::merge::merge_from_body;
 use node_rest::patient_lookup;
 use node_rest::request::RequestHead;
 use node_rest::response::{ApiResult, finish, finish_write};
@@ -111,7 +111,7 @@ pub(crate) async fn post_join(
 
 async fn join(app: &Arc<App>, head: &RequestHead, body: Body) -> ApiResult<(Merged, bool)> {
     let posted = read_write_body(app, head, body).await?;
-    join_posted(app, head, &posted, posted.text("patient")?, true).await
+    merge_from_body(app, head, &posted, posted.text("patient")?, true).await
 }
 
 /// `POST /api/v1/patients/duplicates/refuse`; `{"patient": "A", "other": "B"}`: records that A and

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use actors_runtime::pace::{CommitPercentiles, Minute, Pace, ShardPace};
+use actors_runtime::pace::{CommitPercentiles, Minute, Pace, ShardActivity};
 use node_gateway::cluster_operations::NodeReport;
 use node_gateway::json::time;
 use schema_api::cluster::{CommitTime, NodeLoad, NodeMinute, ShardLoad, Waiting};
@@ -58,7 +58,7 @@ fn minute(minute: &Minute) -> NodeMinute {
     }
 }
 
-fn sum(pace: &Pace, of: impl Fn(&ShardPace) -> u64) -> u64 {
+fn sum(pace: &Pace, of: impl Fn(&ShardActivity) -> u64) -> u64 {
     pace.shards.values().map(of).sum()
 }
 
@@ -167,7 +167,7 @@ mod tests {
 
     fn told(over_ms: u64, shards: &[(u16, u64, u64)]) -> NodeReport {
         let shards = shards.iter().map(|(shard, changes, accesses)| {
-            let pace = ShardPace { changes: *changes, accesses: *accesses, ..ShardPace::default() };
+            let pace = ShardActivity { changes: *changes, accesses: *accesses, ..ShardActivity::default() };
             (*shard, pace)
         });
         let pace = Pace { over_ms, shards: shards.collect(), ..Pace::default() };

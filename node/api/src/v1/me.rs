@@ -159,7 +159,7 @@ async fn change_factor(
 ) -> ApiResult<api::AccountChanged> {
     let api::FactorRequest { password, code } = read(app, head, body).await?;
     let account = reauthenticate(app, head, "change-second-factor", password, code).await?;
-    let account = security(app)?.with_new_codes(account);
+    let account = security(app)?.with_new_totp_secret(account);
     put(app, &account).await?;
     Ok(api::AccountChanged { otpauth: otpauth(&account), name: account.name })
 }

@@ -23,7 +23,7 @@ use node_rest::access::{
 };
 use node_rest::app::App;
 use node_rest::limits::LIST_SCANNED_MAX;
-use node_rest::merge::join_posted;
+use node_rest::merge::merge_from_body;
 use node_rest::patient_lookup;
 use node_rest::request::RequestHead;
 use node_rest::response::{ApiResult, finish, finish_write};
@@ -99,7 +99,7 @@ async fn join(
     joins: bool,
 ) -> ApiResult<(Merged, bool)> {
     let posted = read_write_body(app, head, body).await?;
-    join_posted(app, head, &posted, id, joins).await
+    merge_from_body(app, head, &posted, id, joins).await
 }
 
 /// `POST /api/v1/patients/{id}/erase`: destroys the encryption key of the record (KEY-1).

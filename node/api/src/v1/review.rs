@@ -137,7 +137,7 @@ async fn review(app: &App, head: &RequestHead) -> ApiResult<Review> {
         owner.is_some_and(|owner| owner != entry.record.principal.as_str())
     };
     found.extend(findings("colleague", &patients_by_user(&records, is_colleague), 1));
-    let special = under_special_care(&*snapshot, &records).await?;
+    let special = specially_protected_patients(&*snapshot, &records).await?;
     let is_special = |entry: &TrailEntry| special.contains(&entry.record.entity);
     found.extend(findings("special-care", &patients_by_user(&records, is_special), 1));
     let (findings, next) = page_of(app, head, found, place).await?;
@@ -243,7 +243,7 @@ async fn emergencies(
     Ok(found)
 }
 
-async fn under_special_care(
+async fn specially_protected_patients(
     snapshot: &dyn Snapshot,
     records: &TrailExcerpt,
 ) -> Result<BTreeSet<EntityId>, ApiError> {

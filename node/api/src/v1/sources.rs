@@ -144,7 +144,7 @@ async fn set(app: &Arc<App>, head: &RequestHead, name: &str, body: Body) -> ApiR
     let posted = read_write_body(app, head, body).await?;
     check_name(name)?;
     check_purpose(app, head, app.gateway.facility(SOURCES_AUDIT_KEY), "set-source").await?;
-    identity::forget_knowledge(&app.gateway);
+    identity::invalidate_source_catalog(&app.gateway);
     let known = identity::knowledge(&app.gateway).await?;
     let before = known.sources.get(name).cloned().unwrap_or_default();
     if !known.sources.contains_key(name) && known.sources.len() >= SOURCES_MAX {
@@ -234,7 +234,7 @@ async fn write(
         AuditOutcome::Done,
     );
     gateway.runtime.record(draft, rows).await?;
-    identity::forget_knowledge(gateway);
+    identity::invalidate_source_catalog(gateway);
     Ok(())
 }
 

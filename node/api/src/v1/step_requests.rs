@@ -18,7 +18,7 @@ const MOVING_MAX: usize = 16;
 /// Maximum length of a stored reason, in characters.
 const REASON_CHARACTERS_MAX: usize = 400;
 /// Maximum time between a control plane event and an audit record for the two to be matched.
-const NEAR_MICROS: i64 = 10 * MICROS_PER_SECOND;
+const AUDIT_MATCH_WINDOW_MICROS: i64 = 10 * MICROS_PER_SECOND;
 
 /// A shard operation that an operator requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,7 +93,7 @@ impl StepRequest {
 
     fn is_near(&self, at: Option<&str>) -> bool {
         let at = at.and_then(|at| node_gateway::json::parse_time("at", at).ok());
-        at.is_some_and(|at| (self.at.unix_micros() - at.unix_micros()).abs() <= NEAR_MICROS)
+        at.is_some_and(|at| (self.at.unix_micros() - at.unix_micros()).abs() <= AUDIT_MATCH_WINDOW_MICROS)
     }
 }
 

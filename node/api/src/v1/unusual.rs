@@ -11,7 +11,7 @@ use actors_store::Snapshot;
 use axum::extract::State;
 use axum::response::Response;
 use node_gateway::access_anomalies::{
-    UnusualAccess, UnusualKind, east, find_anomalies, may_be_anomalous,
+    DetectedAnomaly, AccessAnomalyKind, east, find_anomalies, may_be_anomalous,
 };
 use node_gateway::context::Gateway;
 use node_gateway::error::ApiError;
@@ -95,32 +95,32 @@ async fn days_before(
 
 fn anomaly_to_api(
     who: &str,
-    finding: &UnusualAccess,
+    finding: &DetectedAnomaly,
     days: usize,
     day: i64,
     east: &UtcOffsetFn,
 ) -> Unusual {
-    let UnusualAccess { kind, times, usual } = finding;
+    let DetectedAnomaly { kind, times, usual } = finding;
     let charts = format!("opened {} charts", times.count);
     let hour =
         |hour: u8| start_of_local_day(day, east).plus_micros(i64::from(hour) * MICROS_PER_HOUR);
     let (mut from, mut to) = (start_of_local_day(day, east), start_of_local_day(day + 1, east));
     let (word, words, more) = match kind {
-        UnusualKind::Charts => ("charts", charts, "&counted=charts".to_owned()),
-        UnusualKind::Elsewhere(home) => {
+        AccessAnomalyKind::Charts => ("charts", charts, "&counted=charts".to_owned()),
+        AccessAnomalyKind::Elsewhere(home) => {
             let ward = home.rsplit('/').next().filter(|ward| !ward.is_empty()).unwrap_or(home);
             let more = format!("&counted=charts&outside={}", encode_query_value(home));
             ("elsewhere", format!("{charts} outside {ward}"), more)
         }
-        UnusualKind::Denied => {
+        AccessAnomalyKind::Denied => {
             let words = format!("was denied {} times", times.count);
             ("denied", words, "&counted=denials".to_owned())
         }
-        UnusualKind::Purpose(purpose) => {
+        AccessAnomalyKind::Purpose(purpose) => {
             let more = format!("&counted=charts&purpose={}", encode_query_value(purpose));
             ("purpose", format!("{charts} for {}", purpose_display_text(purpose)), more)
         }
-        UnusualKind::Hours(first, end) => {
+        AccessAnomalyKind::Hours(first, end) => {
             (from, to) = (hour(*first), hour(*end));
             let words = format!("{charts} between {first:02}:00 and {end:02}:00");
             ("hours", words, "&counted=charts".to_owned())

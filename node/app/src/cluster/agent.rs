@@ -14,7 +14,7 @@ use schema_types::error_code::ErrorCode;
 use schema_types::ids::ShardId;
 use tokio::sync::{Notify, watch};
 
-use super::config::{Drill, StepMoment};
+use super::config::{Drill, StepPhase};
 use super::control::Control;
 use super::router::Router;
 
@@ -182,7 +182,7 @@ impl Agent {
 
     async fn perform(&self, action: DueStep) {
         let step = action.step;
-        self.drill(step, StepMoment::Begins).await;
+        self.drill(step, StepPhase::Begins).await;
         match step {
             Step::Fence => {
                 for holding in &action.closes {
@@ -213,7 +213,7 @@ impl Agent {
         }
     }
 
-    async fn drill(&self, step: Step, moment: StepMoment) {
+    async fn drill(&self, step: Step, moment: StepPhase) {
         if let Some(drill) = &self.drill {
             drill.at(step, moment).await;
         }
@@ -288,7 +288,7 @@ impl Agent {
     /// next poll.
     async fn report(&self, action: &DueStep, steps: &[Step]) {
         for step in steps {
-            self.drill(*step, StepMoment::IsDone).await;
+            self.drill(*step, StepPhase::IsDone).await;
             let done = DueStep { step: *step, ..action.clone() }.done_by(self.node);
             match self.control.propose(done).await {
                 Ok(_) => self.counters.steps.fetch_add(1, Ordering::Relaxed),

@@ -63,7 +63,7 @@ impl Join for InProcessJoin {
 
 /// The phase of a hand-off step on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StepMoment {
+pub enum StepPhase {
     /// The step is due and has not started.
     Begins,
     /// The step is complete but has not been reported yet.
@@ -74,7 +74,7 @@ pub enum StepMoment {
 /// a node at a given step.
 pub trait Drill: Send + Sync {
     /// Called when a node reaches a step. The node continues when the future completes.
-    fn at(&self, step: Step, moment: StepMoment) -> BoxFuture<'_, ()>;
+    fn at(&self, step: Step, moment: StepPhase) -> BoxFuture<'_, ()>;
 }
 
 /// The configuration of a node in its cluster.

@@ -104,7 +104,7 @@ impl Member {
         let control = Control::new(plane, Arc::clone(&environment.clock));
         let common = control.clone();
         runtime
-            .set_common_format_version(Box::new(move || common.read(super::upgrade::common_form)));
+            .set_common_format_version(Box::new(move || common.read(super::upgrade::common_record_format)));
         let router = Router::new(node);
         let (observer, renewals) =
             (Arc::new(LeaseObserver::default()), Arc::new(AtomicU64::new(0)));
@@ -354,7 +354,7 @@ async fn run_membership(
             Ok(incarnation) => {
                 tokio::join!(
                     renew(&shared, incarnation),
-                    shared.note_audit_keys(),
+                    shared.record_audit_keys(),
                     readiness::track_readiness(&shared)
                 );
             }
@@ -464,7 +464,7 @@ async fn renew(shared: &MemberShared, incarnation: u64) {
 impl MemberShared {
     /// Records the nodes' public audit keys in the shared store, so that offline checks can verify
     /// the signatures of the audit logs.
-    async fn note_audit_keys(&self) {
+    async fn record_audit_keys(&self) {
         let of_nodes = |state: &consensus_control::ControlState| {
             state.nodes().values().map(|node| node.spec.audit_key.0).collect::<Vec<_>>()
         };

@@ -207,9 +207,9 @@ impl ClusterOperations for Operations {
         self.control.plane.read(|machine| machine.story.happened)
     }
 
-    fn story_of(&self, shard: u16) -> Vec<Value> {
+    fn recent_shard_events(&self, shard: u16) -> Vec<Value> {
         let story =
-            |machine: &ControlMachine| api_view::story_of(&machine.state, &machine.story, shard);
+            |machine: &ControlMachine| api_view::recent_shard_events(&machine.state, &machine.story, shard);
         self.control.plane.read(story)
     }
 

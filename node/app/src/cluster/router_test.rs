@@ -12,7 +12,7 @@ use node_hl7::message as hl7;
 use node_rpc::peer::{PeerConfig, PeerLimits, PeerSecurity, PeerTimes};
 use schema_env::fake::{ManualClock, SeededRng};
 use schema_env::real::TcpNetwork;
-use schema_env::trace::{FinishedSpan, TraceParts, Tracer};
+use schema_env::trace::{FinishedSpan, TracerConfig, Tracer};
 use schema_env::{Clock, Offload};
 use schema_types::cluster::{Epoch, HashRange, ShardPlace};
 use schema_types::ids::TenantId;
@@ -68,7 +68,7 @@ impl World {
 
     fn tracer(&self, seed: u64, traces_per_million: u32) -> Tracer {
         let clock = Arc::clone(&self.clock) as Arc<dyn Clock>;
-        Tracer::new(TraceParts { clock, rng: Arc::new(SeededRng::new(seed)), traces_per_million })
+        Tracer::new(TracerConfig { clock, rng: Arc::new(SeededRng::new(seed)), traces_per_million })
     }
 }
 

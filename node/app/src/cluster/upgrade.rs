@@ -29,7 +29,7 @@ pub(super) fn lagging(state: &ControlState) -> Vec<String> {
 }
 
 /// Returns the record format version that every node can read.
-pub(super) fn common_form(state: &ControlState) -> RecordFormat {
+pub(super) fn common_record_format(state: &ControlState) -> RecordFormat {
     let features = [
         Feature::ALERTS_HANDLED,
         Feature::RECORDS_FOUND,

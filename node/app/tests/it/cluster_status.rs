@@ -86,7 +86,7 @@ fn shard_history_survives_a_restart() {
     until("the shard is with the other node", || cluster.shards_of(0, 1).contains(&shard));
     cluster.settle();
     let story = |cluster: &Cluster, at: usize| {
-        let story = cluster.node(at).operations.story_of(shard);
+        let story = cluster.node(at).operations.recent_shard_events(shard);
         let text = |event: &Value, name: &str| event[name].as_str().unwrap_or("-").to_owned();
         let shown = story
             .iter()

@@ -21,7 +21,7 @@ use crate::cluster_world::{Cluster, Running, until};
 const LAB: &str = "lab.test";
 const PARTNER: &str = "lab.partner.test";
 /// A policy that permits administration but does not permit sending results.
-const NOBODY_REPORTS: &str = r#"
+const ADMIN_ONLY_POLICY: &str = r#"
 permit (principal in Role::"administrator", action, resource in Group::"governing-desks");
 "#;
 
@@ -94,7 +94,7 @@ fn cluster_policies_and_suspensions_apply_on_every_node() {
 
     let put =
         |text: &str| ClusterOperation::PutPolicy { name: "site".to_owned(), text: text.to_owned() };
-    cluster.operate(0, put(NOBODY_REPORTS)).unwrap();
+    cluster.operate(0, put(ADMIN_ONLY_POLICY)).unwrap();
     until("reporting is denied to all callers", || {
         everywhere(&cluster, |node| !node.takes_results())
     });

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use node_app::cluster::{Drill, Step, StepMoment};
+use node_app::cluster::{Drill, Step, StepPhase};
 use node_gateway::cluster_operations::ClusterOperation;
 use node_hl7::message::Disposition;
 
@@ -14,11 +14,11 @@ use crate::cluster_world::{Cluster, Setting, until};
 
 /// Blocks a node indefinitely at one step, and notifies the test.
 struct HoldAt {
-    wanted: Mutex<Option<(Step, StepMoment, mpsc::Sender<()>)>>,
+    wanted: Mutex<Option<(Step, StepPhase, mpsc::Sender<()>)>>,
 }
 
 impl HoldAt {
-    fn wait_for(&self, step: Step, moment: StepMoment) -> mpsc::Receiver<()> {
+    fn wait_for(&self, step: Step, moment: StepPhase) -> mpsc::Receiver<()> {
         let (sender, reached) = mpsc::channel();
         *self.wanted.lock().unwrap() = Some((step, moment, sender));
         reached
@@ -26,7 +26,7 @@ impl HoldAt {
 }
 
 impl Drill for HoldAt {
-    fn at(&self, step: Step, moment: StepMoment) -> BoxFuture<'_, ()> {
+    fn at(&self, step: Step, moment: StepPhase) -> BoxFuture<'_, ()> {
         let mut wanted = self.wanted.lock().unwrap();
         let is_it = wanted.as_ref().is_some_and(|it| (it.0, it.1) == (step, moment));
         let reached = if is_it { wanted.take() } else { None };
@@ -86,7 +86,7 @@ fn kill_at(
     cluster: &mut Cluster,
     drills: &[Arc<HoldAt>],
     step: Step,
-    moment: StepMoment,
+    moment: StepPhase,
     kills_source: bool,
 ) {
     let tag = format!("{step:?}-{moment:?}-{kills_source}");
@@ -143,7 +143,7 @@ fn kill_at_every_step_of(steps: &[Step]) {
         // Kill before a step only for these three steps. For the others, that is the same as
         // killing after the previous step.
         let begins = matches!(step, Step::Fence | Step::Drain | Step::Claim);
-        let moments = [(begins, StepMoment::Begins), (true, StepMoment::IsDone)];
+        let moments = [(begins, StepPhase::Begins), (true, StepPhase::IsDone)];
         for moment in moments.into_iter().filter(|(is_one, _)| *is_one).map(|(_, moment)| moment) {
             for kills_source in [true, false] {
                 kill_at(&mut cluster, &drills, *step, moment, kills_source);

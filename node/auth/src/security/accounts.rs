@@ -91,7 +91,7 @@ impl Security {
     /// Returns `None` if the principal is locked or unknown. Grants of provider users are
     /// unchanged, because only the provider knows their current roles.
     #[must_use]
-    pub fn present_grant(&self, name: &str, earlier: &Grant) -> Option<Grant> {
+    pub fn current_grant(&self, name: &str, earlier: &Grant) -> Option<Grant> {
         let (directory, home) = (self.directory(), &self.site.tenant);
         let Some(rights) = directory.rights_of(name) else {
             let is_user = directory.provider_of(name).is_some();
@@ -134,8 +134,8 @@ impl Security {
 
     /// Returns the account with a new second factor.
     #[must_use]
-    pub fn with_new_codes(&self, account: Account) -> Account {
-        account.with_new_codes(&*self.rng)
+    pub fn with_new_totp_secret(&self, account: Account) -> Account {
+        account.with_new_totp_secret(&*self.rng)
     }
 
     /// Logs out of a session by adding a revocation entry. The entry is removed once the session's
@@ -148,7 +148,7 @@ impl Security {
     /// Returns whether `who` may revoke the sessions of `name`. Administrators of the site's own
     /// organisation may revoke any. Others may revoke only those of their own organisation.
     #[must_use]
-    pub fn may_end(&self, who: &Identity, name: &str) -> bool {
+    pub fn may_revoke_sessions(&self, who: &Identity, name: &str) -> bool {
         let (own, home) = (&who.grant.tenant, &self.site.tenant);
         let directory = self.directory();
         let tenant = directory.tenant_of(name).map(|tenant| tenant_or(tenant, home));

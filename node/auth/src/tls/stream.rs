@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use schema_env::net::{BoxedReader, BoxedStream, BoxedWriter, Detached, ProvenName, Stream};
+use schema_env::net::{BoxedReader, BoxedStream, BoxedWriter, Detached, AuthenticatedPeerName, Stream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream as Open;
@@ -28,7 +28,7 @@ enum HandshakeState {
 pub(super) struct TlsStream {
     state: HandshakeState,
     peer: io::Result<SocketAddr>,
-    proven: ProvenName,
+    proven: AuthenticatedPeerName,
     handshake_timeout: Duration,
 }
 
@@ -115,7 +115,7 @@ impl Stream for TlsStream {
         self.peer.as_ref().copied().map_err(|error| error.kind().into())
     }
 
-    fn proven_name(&self) -> Option<ProvenName> {
+    fn proven_name(&self) -> Option<AuthenticatedPeerName> {
         Some(Arc::clone(&self.proven))
     }
 
@@ -145,7 +145,7 @@ struct DetachedTls {
     stream: Box<dyn Detached>,
     acceptor: TlsAcceptor,
     peer: io::Result<SocketAddr>,
-    proven: ProvenName,
+    proven: AuthenticatedPeerName,
     handshake_timeout: Duration,
 }
 

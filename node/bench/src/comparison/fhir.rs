@@ -33,7 +33,7 @@ use crate::process::Process;
 use crate::report::{Report, ratio, rounded};
 
 /// Each kind of search is measured for the total time divided by this number.
-const SEARCH_PART: u64 = 10;
+const SEARCH_TIME_DIVISOR: u64 = 10;
 /// The minimum number of searches of each kind, even if they exceed the allotted time.
 const SEARCHES_MIN: u64 = 20;
 /// The multiple of the allotted time after which measurement stops, even below the minimum number
@@ -178,7 +178,7 @@ impl<'a> Site<'a> {
             .filter_map(one)
             .map(|(name, one)| (name, one, Observed::default()))
             .collect();
-        let enough = self.plan.span().micros / SEARCH_PART * u64::try_from(all.len()).unwrap_or(1);
+        let enough = self.plan.span().micros / SEARCH_TIME_DIVISOR * u64::try_from(all.len()).unwrap_or(1);
         let began = clock.monotonic_micros();
         for round in 0.. {
             let spent = clock.monotonic_micros().saturating_sub(began);

@@ -57,7 +57,7 @@ pub(crate) struct Tally {
 /// The maximum number of reasons printed.
 const REASONS_SHOWN_MAX: usize = 30;
 /// The maximum number of error locations printed.
-const PLACES_SHOWN_MAX: usize = 20;
+const LOCATIONS_SHOWN_MAX: usize = 20;
 
 impl Tally {
     fn group(&mut self, group: &str) -> &mut Counts {
@@ -114,7 +114,7 @@ impl Tally {
 
     /// Records an error at a line of a file.
     pub(crate) fn record_error_location(&mut self, file: &str, line: u64, reason: &str) {
-        if self.places.len() < PLACES_SHOWN_MAX {
+        if self.places.len() < LOCATIONS_SHOWN_MAX {
             self.places.push(format!("{file}, line {}: {reason}", line + 1));
         }
     }
@@ -129,7 +129,7 @@ impl Tally {
     /// Records that a part of a file or archive was not sent.
     pub(crate) fn omit(&mut self, file: &str, part: &str, reason: &str) {
         let parts = self.omissions.entry(file.to_owned()).or_default();
-        if parts.len() < PLACES_SHOWN_MAX {
+        if parts.len() < LOCATIONS_SHOWN_MAX {
             parts.push(format!("incomplete: {part}: {reason}"));
         }
     }
@@ -219,7 +219,7 @@ impl Tally {
             let what = "files with a list of resources, which were sent individually";
             screen.note(format!("{:>8}  {what}", self.lists));
         }
-        let omissions = self.incomplete().flatten().take(PLACES_SHOWN_MAX);
+        let omissions = self.incomplete().flatten().take(LOCATIONS_SHOWN_MAX);
         self.places.iter().chain(omissions).for_each(|place| screen.note(place));
     }
 }

@@ -15,7 +15,7 @@ use schema_types::ids::EntityId;
 use serde_json::{Value, json};
 
 use super::job::{self, DELETED, ExportFile, PartOwner};
-use super::limits::{RENDERED_AT_ONCE, RENDERED_TOGETHER};
+use super::limits::{RENDERED_AT_ONCE, RENDER_BATCH_RESOURCES};
 use super::owner::{Exported, Exporter, OwnerReader};
 use crate::jobs::Jobs;
 
@@ -57,7 +57,7 @@ impl FileReader {
     /// Returns the next batch of resources, or `None` at the end.
     async fn next_batch(&mut self) -> Result<Option<Batch>, SubmitError> {
         let mut batch = Batch::new();
-        while batch.len() < RENDERED_TOGETHER {
+        while batch.len() < RENDER_BATCH_RESOURCES {
             if self.reading.is_none() && !self.next_owner().await? {
                 return Ok((!batch.is_empty()).then_some(batch));
             }

@@ -29,6 +29,6 @@ pub(super) const RETENTION_MICROS: i64 = 24 * 3_600 * schema_types::time::MICROS
 /// Time allowed for commands that started before an export to be committed, in milliseconds.
 pub(super) const SETTLE_MS: u64 = 1_000;
 /// Number of resources in one rendering batch.
-pub(super) const RENDERED_TOGETHER: usize = 1_000;
+pub(super) const RENDER_BATCH_RESOURCES: usize = 1_000;
 /// Number of batches that are rendered concurrently.
 pub(super) const RENDERED_AT_ONCE: usize = 3;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors_core::{AuditNote, Rejection};
+use actors_core::{AuditDescription, Rejection};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::{Patient, Withheld};
@@ -307,7 +307,7 @@ fn failure(error: ApiError) -> SubmitError {
     if error.is_transient() {
         return SubmitError::OutcomeUnknown;
     }
-    let note = AuditNote::new(AuditAction::Read, super::work::OPERATION);
+    let note = AuditDescription::new(AuditAction::Read, super::work::OPERATION);
     SubmitError::Rejected(Rejection::denied(error.code, error.message, note))
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use actors_core::{AuditNote, Rejection};
+use actors_core::{AuditDescription, Rejection};
 use actors_device::command::{Command, Read, Reply};
 use actors_device::state::associated_patient_at;
 use actors_device::{Device, clock};
@@ -110,7 +110,7 @@ pub async fn strip(
                 );
                 gateway.audit_access_once(caller, draft).await?;
                 let reason = "no policy allows this for the patient of the device";
-                return Err(Rejection::denied(code, reason, AuditNote::new(action, STRIP)).into());
+                return Err(Rejection::denied(code, reason, AuditDescription::new(action, STRIP)).into());
             }
             None => {}
         }

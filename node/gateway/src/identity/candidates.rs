@@ -173,7 +173,7 @@ impl<'a> CandidateRecords<'a> {
 /// Returns the placeholder record whose key is `number`, as created when a monitor refers to an
 /// unknown `Patient/4711`. Returns `None` once the record has demographics or identifiers, or has
 /// been merged.
-pub(super) async fn nameless_record(
+pub(super) async fn find_placeholder_record(
     resolver: &PatientResolver<'_>,
     number: &str,
 ) -> Result<Option<EntityId>, SubmitError> {

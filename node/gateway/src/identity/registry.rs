@@ -65,7 +65,7 @@ pub async fn knowledge(gateway: &Gateway) -> Result<Arc<SourceCatalog>, SubmitEr
 }
 
 /// Invalidates the cache after a write, so that the next call of [`knowledge`] reads the store.
-pub fn forget_knowledge(gateway: &Gateway) {
+pub fn invalidate_source_catalog(gateway: &Gateway) {
     cache(gateway).remove(&gateway.tenant);
 }
 

@@ -15,7 +15,7 @@ use schema_types::patient::{DemographicsPatch, Identifier};
 use schema_types::time::Timestamp;
 
 use super::CANDIDATES_MAX;
-use super::candidates::{CandidateRecords, free_key, nameless_record};
+use super::candidates::{CandidateRecords, free_key, find_placeholder_record};
 use super::registry::SourceCatalog;
 use crate::context::Gateway;
 
@@ -109,7 +109,7 @@ impl PatientResolver<'_> {
         }
         if found.is_empty() {
             let value = input.identifiers[primary].value.expose();
-            if let Some(patient) = nameless_record(self, value).await? {
+            if let Some(patient) = find_placeholder_record(self, value).await? {
                 return Ok(Ok(ResolvedPatient::plain(patient, true, primary)));
             }
         }
@@ -143,7 +143,7 @@ impl PatientResolver<'_> {
     ///
     /// # Errors
     /// Returns [`SubmitError`] if the store cannot be read.
-    pub async fn sole_carrier(
+    pub async fn sole_matching_record(
         &self,
         identifiers: &[Identifier],
     ) -> Result<Option<ResolvedPatient>, SubmitError> {

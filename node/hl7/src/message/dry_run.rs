@@ -64,7 +64,7 @@ async fn simulate_message(
     let ReadableMessage { header, message, .. } = reading;
     let (digest, now) = (MessageDigest::of(raw), gateway.runtime.now());
     let decoded = reading.decode(gateway, digest, now)?;
-    let knowledge = &reading.knowledge_with(&decoded.authorities);
+    let knowledge = &reading.catalog_with_aliases(&decoded.authorities);
     let DecodedMessage { payload, warnings, zone, .. } = decoded;
     dry_result.warnings = message.warnings().iter().cloned().chain(warnings).collect();
     let snapshot = gateway.runtime.snapshot().await?;

@@ -178,7 +178,7 @@ impl Intake<'_> {
             };
             let incoming = self.reading.decode(self.gateway, self.sent.digest, received_at)?;
             let learned = self.discovered_rows(&incoming, received_at);
-            let knowledge = self.reading.knowledge_with(&incoming.authorities);
+            let knowledge = self.reading.catalog_with_aliases(&incoming.authorities);
             let DecodedMessage { payload, warnings: found, zone, .. } = incoming;
             issues.warnings = message.warnings().iter().cloned().chain(found).collect();
             // If the message will be quarantined as partially accepted, an identity conflict must
@@ -239,7 +239,7 @@ impl Intake<'_> {
         let plan = planner.plan(payload).await?;
         for step in &plan.steps {
             if let Command::Merge { retired, .. } = &step.command {
-                Box::pin(self.gateway.check_retires(self.caller, retired)).await?;
+                Box::pin(self.gateway.check_may_merge(self.caller, retired)).await?;
             }
         }
         Ok(plan)
@@ -301,7 +301,7 @@ impl Intake<'_> {
             raw: Phi::new(self.sent.raw.to_vec()),
             content_type: CONTENT_TYPE.to_owned(),
         };
-        let kept = quarantine::keep_or_refile(self.gateway, self.caller, refused, true);
+        let kept = quarantine::store_or_reclassify(self.gateway, self.caller, refused, true);
         Ok(Some(Box::pin(kept).await?))
     }
 
@@ -367,7 +367,7 @@ impl Intake<'_> {
         let mark = MessageRecord { content, first_seen_at: at, reply_code, entity };
         let mark = Mutation::set(named.mark.clone(), encode_message(&mark));
         if !named.learned.is_empty() {
-            identity::forget_knowledge(self.gateway);
+            identity::invalidate_source_catalog(self.gateway);
         }
         if steps.is_empty() {
             return Box::pin(self.record_without_effect(named, mark, is_archived)).await;

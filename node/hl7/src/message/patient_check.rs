@@ -94,7 +94,7 @@ async fn record_of(
         let Ok(decoded) = decoded else { break };
         let MessageContent::Observations(people) = &decoded.payload else { break };
         let [person] = &people[..] else { break };
-        let knowledge = &reading.knowledge_with(&decoded.authorities);
+        let knowledge = &reading.catalog_with_aliases(&decoded.authorities);
         let facility = &reading.header.sending_facility;
         let resolver = PatientResolver { gateway, snapshot, knowledge, facility };
         let found = resolver.resolve(description(&person.patient, intent)).await?;

@@ -39,12 +39,12 @@ pub(super) struct PlannedCommand {
     /// without them.
     pub(super) is_of_resources: bool,
     /// The patient's PID segments and encounter in the message.
-    pub(super) named: NamedPerson,
+    pub(super) named: PatientSegments,
 }
 
 /// The PID segments and the encounter of one patient in a message that is not an ADT event.
 #[derive(Debug, Default)]
-pub(super) struct NamedPerson {
+pub(super) struct PatientSegments {
     /// The 1-based sequence numbers of the PID segments.
     pub(super) pids: Vec<usize>,
     /// The encounter that the message refers to.
@@ -141,7 +141,7 @@ impl Planner<'_> {
     ) -> Result<ResolvedPatient, MessageFailure> {
         if self.may_defer_identity
             && intent == Intent::Reference
-            && let Some(found) = self.resolver.sole_carrier(&person.numbers).await?
+            && let Some(found) = self.resolver.sole_matching_record(&person.numbers).await?
         {
             return Ok(found);
         }
@@ -281,7 +281,7 @@ impl Planner<'_> {
             self.plan.left.extend(Box::pin(assigned).await?);
         }
         let names =
-            ResultsNames { confirmed: &results.confirmed, other_names: &results.other_names };
+            ReportedResultIds { confirmed: &results.confirmed, other_names: &results.other_names };
         let observations =
             self.fill_confirmed_results(&found.patient, results.observations, &names).await?;
         let PatientIdentity { patch, stated_at, .. } = results.patient;
@@ -295,7 +295,7 @@ impl Planner<'_> {
             other_names: results.other_names,
         };
         let command = Command::RecordObservations(Box::new(report));
-        let named = NamedPerson { pids: results.pids, stay: results.encounter };
+        let named = PatientSegments { pids: results.pids, stay: results.encounter };
         let step = PlannedCommand::new(found.patient, command);
         self.plan.steps.push(PlannedCommand { named, ..step });
         Ok(())
@@ -307,7 +307,7 @@ impl Planner<'_> {
         &self,
         patient: &EntityId,
         observations: Vec<Observation>,
-        results: &ResultsNames<'_>,
+        results: &ReportedResultIds<'_>,
     ) -> Result<Vec<Observation>, SubmitError> {
         let mut filled = Vec::with_capacity(observations.len());
         for observation in observations {
@@ -361,7 +361,7 @@ pub(super) fn description(person: &PatientIdentity, intent: Intent) -> Descripti
 
 /// The ids of one patient's results that the message confirms without resending them, and the
 /// alternative ids under which earlier messages may have reported each result.
-struct ResultsNames<'a> {
+struct ReportedResultIds<'a> {
     confirmed: &'a [ObservationId],
     other_names: &'a BTreeMap<ObservationId, Vec<ObservationId>>,
 }
@@ -380,7 +380,7 @@ impl PlannedCommand {
             otherwise: None,
             writes: Vec::new(),
             is_of_resources: false,
-            named: NamedPerson::default(),
+            named: PatientSegments::default(),
         }
     }
 }

@@ -94,7 +94,7 @@ impl ReadableMessage {
 
     /// Returns the stored assigning authorities plus the aliases that this message introduces,
     /// which already apply to it.
-    pub(super) fn knowledge_with(&self, linked: &[AuthorityNames]) -> Arc<SourceCatalog> {
+    pub(super) fn catalog_with_aliases(&self, linked: &[AuthorityNames]) -> Arc<SourceCatalog> {
         let mut knowledge = Arc::clone(&self.knowledge);
         for names in linked {
             let learned =

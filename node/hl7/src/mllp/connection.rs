@@ -8,7 +8,7 @@ use std::time::Duration;
 use node_auth::Refusal;
 use node_gateway::context::{Caller, Gateway};
 use schema_env::BoxedStream;
-use schema_env::net::ProvenName;
+use schema_env::net::AuthenticatedPeerName;
 use schema_env::trace::{Operation, Outcome};
 use schema_hl7::ack;
 use schema_hl7::mllp::{
@@ -52,7 +52,7 @@ pub(super) struct MllpConnection {
     stop: watch::Receiver<bool>,
     input: Vec<u8>,
     /// The name in the client's certificate.
-    proven: Option<ProvenName>,
+    proven: Option<AuthenticatedPeerName>,
     /// The client's network address.
     client: Option<IpAddr>,
 }

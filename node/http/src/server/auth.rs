@@ -120,7 +120,7 @@ async fn revoke(State(app): State<Arc<App>>, head: RequestHead, body: Body) -> R
         let posted = access::read_write_body(&app, &head, body).await?;
         let (name, desk) = (posted.text("name")?, app.gateway.facility(SESSIONS));
         access::admit(&app, &head, desk, &format!("revoke {name:.64}")).await?;
-        if head.identity.as_ref().is_some_and(|who| !security.may_end(who, name)) {
+        if head.identity.as_ref().is_some_and(|who| !security.may_revoke_sessions(who, name)) {
             return Err(ApiError::new(ErrorCode::AccessDenied, "no policy allows this"));
         }
         if !security.revoke(name) {

@@ -20,7 +20,7 @@ use schema_types::ids::{EntityId, SourceId};
 use serde_json::{Value, json};
 
 use super::Archive;
-use crate::limits::{STEP_ORDERS_MAX, STEP_RACES_MAX};
+use crate::limits::{STEP_ORDERS_MAX, STEP_RETRIES_MAX};
 
 const OPERATION: &str = "dicom-step";
 
@@ -82,7 +82,7 @@ impl Archive {
             Ok(person) => person,
             Err(error) => return Err(self.audit_rejection(caller, error).await),
         };
-        for _ in 0..STEP_RACES_MAX {
+        for _ in 0..STEP_RETRIES_MAX {
             if self.find_by_id(caller, "Procedure", &report.uid).await?.is_some() {
                 return Err(StepError::Exists);
             }
@@ -130,7 +130,7 @@ impl Archive {
         if names_state && StepState::from_attributes(&report.attributes).is_none() {
             return Err(StepError::State);
         }
-        for _ in 0..STEP_RACES_MAX {
+        for _ in 0..STEP_RETRIES_MAX {
             let known = self.find_by_id(caller, "Procedure", &report.uid).await?;
             let known = known.ok_or(StepError::Missing)?;
             if StepState::of(&known) != Some(StepState::InProgress) {

@@ -287,7 +287,7 @@ impl Archive {
             }
             (Action::Retain, _) => {
                 let record = self.write_new_file(arriving, file).await?;
-                rows.push(index::former_row(&study.patient, at, &record)?);
+                rows.push(index::replaced_version_row(&study.patient, at, &record)?);
             }
             (Action::Write { keeps_existing }, _) => {
                 let record = self.write_new_file(arriving, file).await?;
@@ -374,7 +374,7 @@ impl Archive {
                 rows.extend(index::clear_instance(&existing.owner, &existing.at));
             }
             if keeps_existing {
-                rows.push(index::former_row(owner, &existing.at, &existing.record)?);
+                rows.push(index::replaced_version_row(owner, &existing.at, &existing.record)?);
             }
         }
         let context = Context::of(content, existing.is_some());

@@ -23,25 +23,25 @@ pub(crate) use resource::{internal_caller, resource_matches_index};
 const ADMISSIONS: usize = 64;
 
 /// A Study Instance UID within its tenant.
-type StudyOf = (TenantId, String);
+type TenantStudyUid = (TenantId, String);
 
 /// Studies that have new instances and whose ImagingStudy needs an update.
-pub(crate) struct GrowingStudies {
+pub(crate) struct PendingStudyUpdates {
     /// Arrival times of the first and last instance since the last update, on the node's monotonic
     /// clock.
-    noted: Mutex<BTreeMap<StudyOf, (u64, u64)>>,
+    noted: Mutex<BTreeMap<TenantStudyUid, (u64, u64)>>,
     admissions: [AsyncMutex<()>; ADMISSIONS],
 }
 
-impl Default for GrowingStudies {
+impl Default for PendingStudyUpdates {
     fn default() -> Self {
         let admissions = std::array::from_fn(|_| AsyncMutex::new(()));
         Self { noted: Mutex::default(), admissions }
     }
 }
 
-impl GrowingStudies {
-    fn record_change(&self, study: StudyOf, now_micros: u64) {
+impl PendingStudyUpdates {
+    fn record_change(&self, study: TenantStudyUid, now_micros: u64) {
         let mut noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
         noted.entry(study).or_insert((now_micros, now_micros)).1 = now_micros;
     }
@@ -56,7 +56,7 @@ impl GrowingStudies {
 
     /// Removes and returns the studies that have been idle or pending for long enough, or every
     /// study if `all` is set.
-    fn due(&self, now_micros: u64, all: bool) -> Vec<StudyOf> {
+    fn due(&self, now_micros: u64, all: bool) -> Vec<TenantStudyUid> {
         let mut noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
         let is_past = |since: u64, ms: u64| now_micros.saturating_sub(since) >= ms * 1_000;
         let due = noted.iter().filter(|(_, (first, last))| {

@@ -125,7 +125,7 @@ impl Session {
                 return self.send_final_response(message, status::of(&error), &error.message).await;
             }
         };
-        let pending = if is_partly { status::PENDING_PARTLY } else { status::PENDING };
+        let pending = if is_partly { status::PENDING_WITH_WARNING } else { status::PENDING };
         let answers = found.iter().map(|found| {
             let mut answer = requested_attributes(&query.keys, found);
             answer.set(tags::QUERY_RETRIEVE_LEVEL, level.as_str());

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use node_gateway::context::{Caller, Gateway};
-use schema_env::net::ProvenName;
+use schema_env::net::AuthenticatedPeerName;
 use schema_types::error_code::ErrorCode;
 
 /// The purpose of use under which images are stored and read.
@@ -61,7 +61,7 @@ impl Peers {
         gateway: &Gateway,
         title: &str,
         address: Option<IpAddr>,
-        proven: Option<&ProvenName>,
+        proven: Option<&AuthenticatedPeerName>,
     ) -> Result<AuthenticatedPeer, PeerDenied> {
         let peer = self.named(title);
         let issuer = peer.map(|peer| peer.issuer.clone()).unwrap_or_default();

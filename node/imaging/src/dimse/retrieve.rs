@@ -23,7 +23,7 @@ use crate::limits::RETRIEVED_MAX;
 
 /// Number of transfer syntaxes in which an instance is offered: its own and the two uncompressed
 /// ones.
-const ENCODINGS_EACH: usize = 3;
+const SYNTAXES_PER_INSTANCE: usize = 3;
 
 /// Sub-operation counts of a retrieval.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -264,7 +264,7 @@ impl Session {
         let kinds: Vec<Proposal> = kinds.into_iter().collect();
         let (title, id) = (self.association.peer.clone(), message.command.id());
         let originator = Originator { title: &title, id };
-        for kinds in kinds.chunks(CONTEXTS_MAX / ENCODINGS_EACH) {
+        for kinds in kinds.chunks(CONTEXTS_MAX / SYNTAXES_PER_INSTANCE) {
             let wanted = instances.iter().filter(|one| kinds.contains(&kind(one)));
             let (network, own_title) = (self.services.network.clone(), self.own_title());
             let to = associate(&*network, &own_title, &peer, &proposals(kinds), false).await;

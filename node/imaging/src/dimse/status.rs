@@ -6,7 +6,7 @@ use schema_types::error_code::ErrorCode;
 pub(super) const SUCCESS: u16 = 0x0000;
 pub(super) const PENDING: u16 = 0xFF00;
 /// Pending, with a warning that some keys were ignored.
-pub(super) const PENDING_PARTLY: u16 = 0xFF01;
+pub(super) const PENDING_WITH_WARNING: u16 = 0xFF01;
 pub(super) const CANCELLED: u16 = 0xFE00;
 pub(super) const SOP_CLASS_NOT_SUPPORTED: u16 = 0x0122;
 pub(super) const NOT_AUTHORIZED: u16 = 0x0124;

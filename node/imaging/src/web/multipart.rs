@@ -17,7 +17,7 @@ use super::responses::WebResult;
 const RETRY_AFTER_MS: u64 = 1_000;
 
 /// A part of a request.
-pub(super) struct SentPart {
+pub(super) struct MultipartPart {
     /// The media type without parameters. May be empty.
     pub(super) media_type: String,
     /// The transfer syntax, if the media type specifies one.
@@ -29,7 +29,7 @@ pub(super) struct SentPart {
     _room: Vec<OwnedSemaphorePermit>,
 }
 
-impl SentPart {
+impl MultipartPart {
     /// Creates a part for a file that was assembled from other parts.
     pub(super) fn of_file(bytes: Vec<u8>) -> Self {
         let (media_type, _room) = ("application/dicom".to_owned(), Vec::new());
@@ -47,7 +47,7 @@ pub(super) fn parameter<'a>(media_type: &'a str, name: &str) -> Option<&'a str> 
 }
 
 /// A reader of the parts of a request body.
-pub(super) struct SentParts<S> {
+pub(super) struct MultipartReader<S> {
     body: S,
     room: std::sync::Arc<Semaphore>,
     /// Bytes that were received but not yet consumed.
@@ -63,7 +63,7 @@ fn malformed(reason: &str) -> ApiError {
     ApiError::bad_request(format!("invalid multipart request: {reason}"))
 }
 
-impl<S, E> SentParts<S>
+impl<S, E> MultipartReader<S>
 where
     S: Stream<Item = Result<Bytes, E>> + Unpin,
 {
@@ -124,7 +124,7 @@ where
     /// # Errors
     /// Fails if the body is malformed, too large or truncated, or if the memory budget is
     /// exhausted.
-    pub(super) async fn next(&mut self) -> WebResult<Option<SentPart>> {
+    pub(super) async fn next(&mut self) -> WebResult<Option<MultipartPart>> {
         if self.is_over {
             return Ok(None);
         }
@@ -165,7 +165,7 @@ where
         let syntax = parameter(&stated, "transfer-syntax").map(str::to_owned);
         let location = header("content-location");
         let _room = std::mem::take(&mut self.held_room);
-        Ok(Some(SentPart { media_type, syntax, location, bytes, _room }))
+        Ok(Some(MultipartPart { media_type, syntax, location, bytes, _room }))
     }
 }
 
@@ -192,7 +192,7 @@ mod tests {
     async fn read(body: &[u8], chunk: usize) -> WebResult<Vec<(String, Option<String>, Vec<u8>)>> {
         let chunks = body.chunks(chunk).map(Bytes::copy_from_slice).map(Ok::<_, ()>);
         let chunks = stream::iter(chunks.collect::<Vec<_>>());
-        let mut parts = SentParts::new(chunks, "b", Arc::new(Semaphore::new(1_000)));
+        let mut parts = MultipartReader::new(chunks, "b", Arc::new(Semaphore::new(1_000)));
         let mut read = Vec::new();
         while let Some(part) = parts.next().await? {
             read.push((part.media_type, part.location, part.bytes));

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use super::Web;
 use super::accept::check_json;
 use super::limits::{BULK_USES_MAX, DESCRIBED_PARTS_MAX, PART_BYTES_MAX, STORED_AT_ONCE_MAX};
-use super::multipart::{SentPart, SentParts, parameter};
+use super::multipart::{MultipartPart, MultipartReader, parameter};
 use super::responses::{WebResult, finish, json as answer_json};
 use super::retrieve::PathUids;
 use crate::archive::{SentInstance, StoredInstance};
@@ -35,7 +35,7 @@ mod reasons {
     pub(super) const NOT_UNDERSTOOD: u16 = 0xC000;
     pub(super) const PROCESSING: u16 = 0x0110;
     /// A warning: the instance is stored but incomplete.
-    pub(super) const NOT_OF_ITS_CLASS: u16 = 0xB007;
+    pub(super) const SOP_CLASS_MISMATCH: u16 = 0xB007;
 }
 
 /// A streamed request body.
@@ -91,7 +91,7 @@ async fn store_instances(storing: Arc<StoreRequest>, body: Body) -> WebResult {
         }
         _ => return Err(unsupported()),
     };
-    let mut parts = SentParts::new(body, &boundary, Arc::clone(&storing.web.room));
+    let mut parts = MultipartReader::new(body, &boundary, Arc::clone(&storing.web.room));
     let inner = parameter(stated, "type").unwrap_or("application/dicom").to_ascii_lowercase();
     let outcomes = match inner.as_str() {
         "application/dicom" => {
@@ -112,7 +112,7 @@ async fn store_instances(storing: Arc<StoreRequest>, body: Body) -> WebResult {
 /// Stores the files concurrently and yields the results in request order.
 fn store_concurrently(
     storing: &Arc<StoreRequest>,
-    parts: SentParts<Chunks>,
+    parts: MultipartReader<Chunks>,
 ) -> BoxStream<'static, WebResult<Outcome>> {
     let storing = Arc::clone(storing);
     let files = stream::unfold(Some(parts), next_file);
@@ -121,8 +121,8 @@ fn store_concurrently(
 }
 
 async fn next_file(
-    parts: Option<SentParts<Chunks>>,
-) -> Option<(WebResult<SentPart>, Option<SentParts<Chunks>>)> {
+    parts: Option<MultipartReader<Chunks>>,
+) -> Option<(WebResult<MultipartPart>, Option<MultipartReader<Chunks>>)> {
     let mut parts = parts?;
     match parts.next().await {
         Ok(None) => None,
@@ -133,7 +133,7 @@ async fn next_file(
 
 async fn store_received_part(
     storing: Arc<StoreRequest>,
-    file: WebResult<SentPart>,
+    file: WebResult<MultipartPart>,
 ) -> WebResult<Outcome> {
     Ok(store_part(&storing, file?).await)
 }
@@ -144,7 +144,7 @@ fn unsupported() -> ApiError {
     ApiError::new(ErrorCode::FhirMediaType, reason)
 }
 
-async fn store_part(storing: &StoreRequest, part: SentPart) -> Outcome {
+async fn store_part(storing: &StoreRequest, part: MultipartPart) -> Outcome {
     let StoreRequest { web, request, study } = storing;
     let wanted = [tags::SOP_CLASS_UID, tags::SOP_INSTANCE_UID, tags::STUDY_INSTANCE_UID];
     let declared = DicomFile::open_received(&part.bytes);
@@ -202,7 +202,7 @@ fn store_response(storing: &StoreRequest, outcomes: Vec<WebResult<Outcome>>) -> 
                 let path = format!("studies/{study}/series/{series}/instances/{instance}");
                 item["00081190"] = url(path);
                 if !warning.is_empty() {
-                    item["00081196"] = number(reasons::NOT_OF_ITS_CLASS);
+                    item["00081196"] = number(reasons::SOP_CLASS_MISMATCH);
                     has_warning = true;
                 }
                 studies.push(study);
@@ -254,7 +254,7 @@ fn store_response(storing: &StoreRequest, outcomes: Vec<WebResult<Outcome>>) -> 
 
 /// Builds files from JSON metadata and the bulk data that it references in the following parts
 /// (PS3.18 8.7.3).
-async fn files_from_metadata(parts: &mut SentParts<Chunks>) -> WebResult<Vec<SentPart>> {
+async fn files_from_metadata(parts: &mut MultipartReader<Chunks>) -> WebResult<Vec<MultipartPart>> {
     let (mut descriptions, mut bulk, mut bytes) = (Vec::new(), Vec::new(), 0_usize);
     while let Some(part) = parts.next().await? {
         bytes = bytes.saturating_add(part.bytes.len());
@@ -282,10 +282,10 @@ async fn files_from_metadata(parts: &mut SentParts<Chunks>) -> WebResult<Vec<Sen
 }
 
 /// Builds the file of one instance from its JSON metadata.
-fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> WebResult<SentPart> {
+fn file(object: &Value, bulk: &[MultipartPart], bulk_bytes_left: &Cell<usize>) -> WebResult<MultipartPart> {
     let at = |url: &str| {
-        let is_it = |part: &&SentPart| part.location.as_deref() == Some(url);
-        let found: Vec<&SentPart> = bulk.iter().filter(is_it).collect();
+        let is_it = |part: &&MultipartPart| part.location.as_deref() == Some(url);
+        let found: Vec<&MultipartPart> = bulk.iter().filter(is_it).collect();
         // Once the bulk data limit (`BULK_USES_MAX`) is exceeded, the reference does not resolve,
         // so the request is rejected.
         let bytes = found.iter().map(|part| part.bytes.len()).sum();
@@ -315,10 +315,10 @@ fn file(object: &Value, bulk: &[SentPart], bulk_bytes_left: &Cell<usize>) -> Web
         (declared.first(tags::SOP_CLASS_UID), declared.first(tags::SOP_INSTANCE_UID));
     let mut bytes = encode_file_head(class, instance, syntax);
     bytes.append(&mut data_set);
-    Ok(SentPart::of_file(bytes))
+    Ok(MultipartPart::of_file(bytes))
 }
 
-fn is_packed(part: &SentPart) -> bool {
+fn is_packed(part: &MultipartPart) -> bool {
     part.media_type.starts_with("image/")
         || part.media_type.starts_with("video/")
         || part.syntax.as_deref().is_some_and(crate::render::is_packed)

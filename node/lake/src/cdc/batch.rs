@@ -16,10 +16,10 @@ use node_gateway::renewed_snapshot::RenewedSnapshot;
 use schema_types::audit::AuditOutcome;
 use schema_types::ids::EntityId;
 
-use super::entity::JournalPart;
+use super::entity::JournalRange;
 use super::patient::{Changes, record_row};
 use super::raw::MessageEncryptor;
-use super::{BatchCoverage, Harvester, access};
+use super::{BatchCoverage, LakeWriter, access};
 use crate::error::LakeError;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX, ROW_BYTES};
 use crate::position::Plan;
@@ -29,7 +29,7 @@ use crate::tables::LAKE_ERROR;
 /// The entities that were changed or erased since the last batch, according to the audit logs.
 #[derive(Default)]
 pub(super) struct EntityChanges {
-    pub(super) changed: BTreeMap<EntityId, JournalPart>,
+    pub(super) changed: BTreeMap<EntityId, JournalRange>,
     pub(super) erased: BTreeSet<EntityId>,
 }
 
@@ -57,7 +57,7 @@ impl EntityChanges {
     }
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Writes the next batch, if there are new changes.
     ///
     /// # Errors

@@ -11,7 +11,7 @@ use node_gateway::renewed_snapshot::RenewedSnapshot;
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::{MICROS_PER_HOUR, Timestamp};
 
-use super::Harvester;
+use super::LakeWriter;
 use super::facility::{self, PendingCensus};
 use super::patient::Changes;
 use crate::error::LakeError;
@@ -60,7 +60,7 @@ struct CensusRange {
     is_new_hour: bool,
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Adds the census of hospitals that changed, and of all hospitals at each full hour. Returns
     /// the backlog that remains once these rows are durable.
     pub(super) async fn census(

@@ -18,14 +18,14 @@ use super::locations::LocationHistory;
 use super::patient::{Changes, Writer};
 use super::records::MergedRecords;
 use super::view_updates::Touched;
-use super::{Harvester, alerts, context, facility, revision};
+use super::{LakeWriter, alerts, context, facility, revision};
 use crate::error::LakeError;
 use crate::limits::PATIENTS_CACHED_MAX;
 use crate::rejected::{ALL_TABLES, Rejection, Source};
 use crate::tables::LAKE_ERROR;
 
 /// The sequence numbers of the first and the last journal row of a range.
-pub(super) type JournalPart = (u64, u64);
+pub(super) type JournalRange = (u64, u64);
 
 /// Tracks which of a patient's rows (demographics, access rules, encounters and alerts) must be
 /// rewritten from the current state.
@@ -94,14 +94,14 @@ impl Stale {
     }
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Adds the rows that a range of a journal yields. A corrupt record gets a row in `lake_error`,
     /// so that it does not stop the lake for all other records.
     pub(super) async fn entity(
         &mut self,
         snapshot: &dyn Snapshot,
         entity: &EntityId,
-        part: JournalPart,
+        part: JournalRange,
         version: i64,
         changes: &mut Changes,
     ) -> Result<(), LakeError> {
@@ -134,7 +134,7 @@ impl Harvester {
         &mut self,
         snapshot: &dyn Snapshot,
         patient: &EntityId,
-        part: JournalPart,
+        part: JournalRange,
         version: i64,
         changes: &mut Changes,
     ) -> Result<(), LakeError> {
@@ -197,7 +197,7 @@ impl Harvester {
         &mut self,
         snapshot: &dyn Snapshot,
         facility: &EntityId,
-        part: JournalPart,
+        part: JournalRange,
         version: i64,
         changes: &mut Changes,
     ) -> Result<(), LakeError> {
@@ -225,7 +225,7 @@ impl Harvester {
         &mut self,
         snapshot: &dyn Snapshot,
         device: &EntityId,
-        part: JournalPart,
+        part: JournalRange,
         version: i64,
         changes: &mut Changes,
     ) -> Result<(), LakeError> {
@@ -238,7 +238,7 @@ impl Harvester {
         }
         if has_association {
             self.is_worn.remove(device);
-            touched.add_earlier(never_worn(snapshot, device, part.0).await?);
+            touched.add_earlier(resources_if_never_associated(snapshot, device, part.0).await?);
         }
         if touched.is_empty() {
             return Ok(());
@@ -280,7 +280,7 @@ fn record_device_row(touched: &mut Touched, row: &JournalRow<DeviceEvent>) -> bo
 
 /// Returns the resources that a device stored before sequence number `end`, or none if it had been
 /// associated with a patient by then.
-async fn never_worn(
+async fn resources_if_never_associated(
     snapshot: &dyn Snapshot,
     device: &EntityId,
     end: u64,

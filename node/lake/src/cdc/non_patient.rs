@@ -12,7 +12,7 @@ use schema_fhir::Reference;
 use schema_fhir::extract::security_labels;
 use serde_json::{Value, json};
 
-use super::Harvester;
+use super::LakeWriter;
 
 pub(super) const GROUP: &str = "Group";
 pub(super) const OBSERVATION: &str = "Observation";
@@ -106,7 +106,7 @@ impl SplitGroup {
     }
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Splits a Group by patient. Each part omits anything that may concern another patient.
     pub(super) async fn split(
         &self,

@@ -10,7 +10,7 @@ use schema_env::Rng;
 use schema_types::ids::{EntityId, MessageDigest};
 use schema_wire::journal::JournalRecord;
 
-use super::Harvester;
+use super::LakeWriter;
 use crate::date::Day;
 use crate::limits::{MESSAGES_CACHED_MAX, PATIENTS_CACHED_MAX};
 use crate::rows::{Cell, Row};
@@ -86,7 +86,7 @@ async fn read_archived_message(
     Ok((!content.is_empty()).then_some(content))
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Returns the row for a command's raw message. Returns `None` if the lake already has the
     /// message, or if the message concerns several patients.
     pub(super) async fn message(

@@ -26,19 +26,19 @@ use schema_types::ids::EntityId;
 use self::digests::{Comparison, Differences};
 use self::files::TableFiles;
 use self::owners::Owners;
-use super::entity::JournalPart;
+use super::entity::JournalRange;
 use super::patient::Changes;
 use super::raw::MessageEncryptor;
-use super::{Harvester, LakeRefresher};
+use super::{LakeWriter, LakeRefresher};
 use crate::error::LakeError;
 use crate::limits::{BATCH_INTERVAL_MS, RECONCILE_ATTEMPTS_MAX, RECONCILE_CHUNK_EVENTS};
 use crate::pseudonyms::PARTITIONS;
 use crate::table::TableChange;
 use crate::tables::NOT_DERIVED;
 
-/// Reconciles the lake of a running [`Harvester`].
+/// Reconciles the lake of a running [`LakeWriter`].
 pub struct Reconciler {
-    template: Harvester,
+    template: LakeWriter,
     freshener: LakeRefresher,
 }
 
@@ -46,7 +46,7 @@ impl Reconciler {
     /// Creates a reconciler. By the time [`Reconciler::run`] is called, `harvester` must be running
     /// and serving the refresh requests of `freshener`.
     #[must_use]
-    pub fn new(harvester: &Harvester, freshener: LakeRefresher) -> Self {
+    pub fn new(harvester: &LakeWriter, freshener: LakeRefresher) -> Self {
         Self { template: harvester.fork(), freshener }
     }
 
@@ -156,7 +156,7 @@ impl Reconciler {
 
 /// Splits a journal into ranges. `last` is the sequence number of its last row at the time it was
 /// listed. The final range is open-ended, to cover rows appended since.
-fn chunks(last: u64) -> impl Iterator<Item = JournalPart> {
+fn chunks(last: u64) -> impl Iterator<Item = JournalRange> {
     (0..=last / RECONCILE_CHUNK_EVENTS).map(move |chunk| {
         let first = chunk * RECONCILE_CHUNK_EVENTS;
         let end = first + RECONCILE_CHUNK_EVENTS;
@@ -165,7 +165,7 @@ fn chunks(last: u64) -> impl Iterator<Item = JournalPart> {
 }
 
 /// Creates a `Comparison` and adds the lake's current rows in `partitions` to it.
-async fn read_lake(reader: &Harvester, partitions: Range<u16>) -> Result<Comparison, LakeError> {
+async fn read_lake(reader: &LakeWriter, partitions: Range<u16>) -> Result<Comparison, LakeError> {
     let tables = reader.on_lake(|lake| Ok(TableFiles::of(lake))).await?;
     let mut comparison = Comparison::new(partitions, tables.iter().map(|table| &table.shape));
     for table in tables.into_iter().filter(|table| digests::is_compared(&table.shape.name)) {
@@ -187,7 +187,7 @@ async fn read_lake(reader: &Harvester, partitions: Range<u16>) -> Result<Compari
 
 /// Excludes the keys affected by commits since the previous call of [`Owners::follow`].
 async fn exclude_concurrent(
-    reader: &mut Harvester,
+    reader: &mut LakeWriter,
     owners: &mut Owners,
     comparison: &mut Comparison,
 ) -> Result<(), LakeError> {
@@ -212,7 +212,7 @@ async fn exclude_concurrent(
 
 /// Replaces the rows of the keys that differ. The caller holds the writer's lock.
 async fn rewrite(
-    mut writer: Harvester,
+    mut writer: LakeWriter,
     owners: &Owners,
     differences: &Differences,
 ) -> Result<(), LakeError> {
@@ -238,7 +238,7 @@ async fn rewrite(
     flush(&mut writer, pending).await
 }
 
-async fn flush(writer: &mut Harvester, changes: Changes) -> Result<(), LakeError> {
+async fn flush(writer: &mut LakeWriter, changes: Changes) -> Result<(), LakeError> {
     writer.sealer.bytes = 0;
     let now = writer.gateway.runtime.now();
     writer.on_lake(move |lake| lake.amend(changes, now)).await

@@ -9,7 +9,7 @@ use actors_store::Snapshot;
 use schema_types::ids::EntityId;
 use schema_types::patient::PatientState;
 
-use super::Harvester;
+use super::LakeWriter;
 use crate::limits::MERGED_RECORDS_MAX;
 
 /// The records linked to a record by merges.
@@ -23,7 +23,7 @@ pub(super) struct MergedRecords {
     pub(super) is_truncated: bool,
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Follows the merges of a record in both directions.
     pub(super) async fn follow_merges(
         &self,

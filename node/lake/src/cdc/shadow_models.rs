@@ -17,7 +17,7 @@ use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
 use serde_json::Value;
 
-use super::Harvester;
+use super::LakeWriter;
 use super::patient::Changes;
 use crate::date::Day;
 use crate::files::Files;
@@ -41,7 +41,7 @@ pub(super) fn models(folder: Option<&Files>) -> Vec<Model> {
     found
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Evaluates the models for every patient who occupies a bed in the hospital.
     pub(super) async fn run_shadow_models(
         &self,

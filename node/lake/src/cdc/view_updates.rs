@@ -20,7 +20,7 @@ use serde_json::Value;
 use super::locations::LocationHistory;
 use super::non_patient::{GROUP, OBSERVATION, is_public};
 use super::patient::{Changes, observation_cells, resource_of};
-use super::{Harvester, context, omop_rows, other_patients};
+use super::{LakeWriter, context, omop_rows, other_patients};
 use crate::date::Day;
 use crate::error::LakeError;
 use crate::privacy::index;
@@ -120,7 +120,7 @@ fn values_table(owner: &EntityId, resource_type: &str) -> Option<&'static str> {
     }
 }
 
-impl Harvester {
+impl LakeWriter {
     /// Returns the tables that are derived from a resource type.
     fn tables_of(&self, resource_type: &str) -> Vec<String> {
         let views = self.views.iter().filter(|view| view.resource() == resource_type);

@@ -8,12 +8,12 @@ use arrow_ord::sort::{SortColumn, lexsort_to_indices};
 use arrow_select::concat::concat_batches;
 use arrow_select::take::take_record_batch;
 
-use super::{BatchMark, Table, removal};
+use super::{BatchStamp, Table, removal};
 use crate::date::Day;
 use crate::delta::action::{Action, Add};
 use crate::error::LakeError;
 use crate::limits::{
-    DAY_QUIET_MS, FILE_BYTES_MAX, FILE_ROWS_MAX, FILES_ALIKE_MAX, MERGES_AT_ONCE_MAX,
+    DAY_QUIET_MS, FILE_BYTES_MAX, FILE_ROWS_MAX, SIMILAR_FILES_MAX, MERGES_AT_ONCE_MAX,
 };
 
 /// Selects the files of one partition to compact. It selects only files of similar size, so that
@@ -33,7 +33,7 @@ fn select_files(mut files: Vec<&Add>, is_over: bool) -> Vec<String> {
         bytes += add.size;
         paths.push(add.path.clone());
     }
-    let enough = if is_over { 2 } else { FILES_ALIKE_MAX };
+    let enough = if is_over { 2 } else { SIMILAR_FILES_MAX };
     if paths.len() < enough { Vec::new() } else { paths }
 }
 
@@ -74,7 +74,7 @@ impl Table {
             parts.push(self.shape.adapt_rows(&self.read(&add.path)?)?);
         }
         let rows = sorted(&concat_batches(&wanted, &parts)?)?;
-        let mut add = self.put(day, &rows, BatchMark { number: 0, at }, 0)?;
+        let mut add = self.put(day, &rows, BatchStamp { number: 0, at }, 0)?;
         add.data_change = false;
         let mut actions: Vec<Action> = merged.iter().map(|add| removal(add, at, false)).collect();
         actions.push(Action::Add(add));

@@ -10,7 +10,7 @@ use node_lake::files::Files;
 use node_lake::protection::Protection;
 use node_lake::rows::{Cell, Row};
 use node_lake::shape::{ColumnKind, Period, Shape};
-use node_lake::table::{BatchMark, Table, TableChange};
+use node_lake::table::{BatchStamp, Table, TableChange};
 use schema_env::real::RealDisk;
 use tempfile::TempDir;
 
@@ -35,8 +35,8 @@ fn upsert(rows: Vec<Row>) -> TableChange {
     TableChange { rows, ..TableChange::default() }
 }
 
-fn mark(number: i64) -> BatchMark {
-    BatchMark { number, at: number * MINUTE_MS }
+fn mark(number: i64) -> BatchStamp {
+    BatchStamp { number, at: number * MINUTE_MS }
 }
 
 #[test]

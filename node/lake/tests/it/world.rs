@@ -14,7 +14,7 @@ use bytes::Bytes;
 use node_gateway::config::IngestLimits;
 use node_gateway::context::{Caller, Gateway};
 use node_hl7::message::{self, Disposition};
-use node_lake::cdc::{Harvester, LakeLayout};
+use node_lake::cdc::{LakeWriter, LakeLayout};
 use node_lake::date::Day;
 use node_lake::files::Files;
 use node_lake::read::{read_since, text};
@@ -122,10 +122,10 @@ impl World {
     }
 
     /// Opens the lake, as a node does when it starts.
-    pub(crate) async fn open(&self) -> Harvester {
+    pub(crate) async fn open(&self) -> LakeWriter {
         let (lake, views) = (self.files("lake"), Some(self.files("views")));
         let places = LakeLayout { lake, views, models: None, has_omop: false };
-        Harvester::open(self.gateway.clone(), places, 24).await.unwrap()
+        LakeWriter::open(self.gateway.clone(), places, 24).await.unwrap()
     }
 
     pub(crate) async fn harvest(&self) {

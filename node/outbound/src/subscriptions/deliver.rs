@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::http::{HeaderName, HeaderValue, Method};
 use node_gateway::context::Gateway;
 use node_gateway::error::ApiError;
-use node_gateway::webhook_target::HookTarget;
+use node_gateway::webhook_target::WebhookTarget;
 use node_repository::read::subscriber::subscriber;
 use node_repository::subscription::limits::{
     ATTEMPTS_MAX, BACKOFF_MS_MAX, BACKOFF_MS_MIN, EVENTS_STORED_MAX,
@@ -196,7 +196,7 @@ impl Delivery {
     ) -> Result<(), String> {
         let (head, now) = (head(&self.served, progress, count), self.gateway.runtime.now());
         let notification = head.bundle(kind, events, now);
-        let (target, body): (HookTarget, _) = match &self.served.terms.channel {
+        let (target, body): (WebhookTarget, _) = match &self.served.terms.channel {
             Channel::Hook(target) => (target.clone(), notification),
             Channel::Message(target) => {
                 (target.join_path("$process-message"), head.message(&notification, now))

@@ -10,7 +10,7 @@ use node_gateway::error::ApiError;
 use node_repository::read;
 use node_repository::read::scopes::for_fhir;
 use node_repository::read::subscriber::may_see_version;
-use node_repository::subscription::limits::NOTICE_BYTES_MAX;
+use node_repository::subscription::limits::NOTIFICATION_BYTES_MAX;
 use node_repository::subscription::rows::{Event, StoredEvent};
 use node_repository::subscription::terms::Content;
 use schema_fhir::time::render_instant;
@@ -46,7 +46,7 @@ pub async fn build_payloads(
             bytes += resource.to_string().len();
         }
         told.push(one);
-        if bytes >= NOTICE_BYTES_MAX {
+        if bytes >= NOTIFICATION_BYTES_MAX {
             break;
         }
     }

@@ -83,7 +83,7 @@ pub fn note_subject(claims: &mut Vec<Claim>, facts: &FhirFacts, first: usize) {
 ///
 /// # Errors
 /// Returns `MED-DEV-002` if the message is not stored and its patient is uncertain.
-pub async fn is_undated_repeat(
+pub async fn is_undated_duplicate(
     gateway: &Gateway,
     device: &EntityId,
     digest: MessageDigest,

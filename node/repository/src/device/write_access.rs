@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use actors_core::{AuditNote, Authority, Entity as _, Rejection};
+use actors_core::{AuditDescription, Authority, Entity as _, Rejection};
 use actors_device::state::associated_patient_at;
 use actors_device::{Command, Device, State, clock};
 use actors_patient::Patient;
@@ -157,7 +157,7 @@ impl DeviceWrite {
             } else {
                 (ErrorCode::AccessDenied, "no policy allows this for the patient of the device")
             };
-            return Err(Rejection::denied(code, reason, AuditNote::new(action, operation)).into());
+            return Err(Rejection::denied(code, reason, AuditDescription::new(action, operation)).into());
         }
         Ok(())
     }

@@ -40,7 +40,7 @@ pub async fn subscriber(
     let name = principal.as_str();
     let since = u64::try_from(*at / MICROS_PER_SECOND).unwrap_or_default();
     let is_ended = security.revoked().get(name).is_some_and(|ended| *ended >= since);
-    let Some(mut grant) = security.present_grant(name, grant).filter(|_| !is_ended) else {
+    let Some(mut grant) = security.current_grant(name, grant).filter(|_| !is_ended) else {
         return Ok(None);
     };
     // Consents can name the user's Practitioner, which may have been set after subscribing.

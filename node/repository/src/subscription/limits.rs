@@ -6,10 +6,10 @@ pub(crate) const SUBSCRIPTIONS_MAX: usize = 1_000;
 /// dropped, and the subscription enters the error state if they were undelivered.
 pub const EVENTS_STORED_MAX: u64 = 10_000;
 /// The maximum number of events in one notification, regardless of the subscription's setting.
-pub(crate) const EVENTS_PER_NOTICE_MAX: u64 = 100;
+pub(crate) const EVENTS_PER_NOTIFICATION_MAX: u64 = 100;
 /// The total size of resources in bytes at which a notification is closed. Remaining events go in
 /// the next one.
-pub const NOTICE_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub const NOTIFICATION_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The maximum number of events in one `$events` response.
 pub const EVENTS_PER_RESPONSE_MAX: u64 = 1_000;
 /// The number of delivery attempts before the subscription enters the error state.

@@ -2,7 +2,7 @@
 //! be served is rejected.
 
 use axum::http::{HeaderName, HeaderValue, header};
-use node_gateway::webhook_target::{HookRules, HookTarget};
+use node_gateway::webhook_target::{WebhookAllowlist, WebhookTarget};
 use schema_fhir::FhirError;
 use schema_types::error_code::ErrorCode;
 use schema_types::time::Timestamp;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::filter::Filter;
 use super::limits::{
-    EVENTS_PER_NOTICE_MAX, FILTERS_MAX, HEADER_BYTES_MAX, HEADERS_MAX, HEARTBEAT_SECONDS_MAX,
+    EVENTS_PER_NOTIFICATION_MAX, FILTERS_MAX, HEADER_BYTES_MAX, HEADERS_MAX, HEARTBEAT_SECONDS_MAX,
     TIMEOUT_SECONDS, TIMEOUT_SECONDS_MAX,
 };
 use super::topic::{Topic, TopicTrigger};
@@ -56,9 +56,9 @@ impl Content {
 #[derive(Clone, PartialEq, Eq)]
 pub enum Channel {
     /// An HTTP request to an endpoint (REST hook).
-    Hook(HookTarget),
+    Hook(WebhookTarget),
     /// A FHIR message posted to an endpoint.
-    Message(HookTarget),
+    Message(WebhookTarget),
     /// A WebSocket that the subscriber opens.
     Socket,
 }
@@ -117,7 +117,7 @@ impl Terms {
     ///
     /// # Errors
     /// Returns the element that cannot be served and the reason.
-    pub fn read(resource: &Value, rules: &HookRules, base: &str) -> Result<Self, FhirError> {
+    pub fn read(resource: &Value, rules: &WebhookAllowlist, base: &str) -> Result<Self, FhirError> {
         let criteria = resource.get("criteria").and_then(Value::as_str).unwrap_or_default();
         let (topic, filters) = subject(resource, criteria, base)?;
         let channel = resource.get("channel").unwrap_or(&Value::Null);
@@ -158,7 +158,7 @@ impl Terms {
             content,
             heartbeat_seconds: heartbeat,
             timeout_seconds: timeout.unwrap_or(TIMEOUT_SECONDS),
-            events_max: most.map_or(EVENTS_PER_NOTICE_MAX, u64::from).min(EVENTS_PER_NOTICE_MAX),
+            events_max: most.map_or(EVENTS_PER_NOTIFICATION_MAX, u64::from).min(EVENTS_PER_NOTIFICATION_MAX),
             ends_at: end(resource)?,
         })
     }
@@ -238,7 +238,7 @@ fn check_payload(payload: Option<&str>) -> Result<(), FhirError> {
 fn parse_channel(
     channel: &Value,
     has_topic: bool,
-    rules: &HookRules,
+    rules: &WebhookAllowlist,
 ) -> Result<Channel, FhirError> {
     if extension(channel.get("_type"), "backport-channel-type", "valueCoding").is_some() {
         return Err(unsupported_element("channel.type", "custom channel types are not supported"));

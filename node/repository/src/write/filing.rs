@@ -173,7 +173,7 @@ async fn file_versions(gateway: &Gateway, key: &ResourceKey) -> Result<(), ApiEr
             && current.kind() == EntityKind::Patient
             && ![DEVICE, GROUP, LIST].contains(&key.resource_type.as_str());
         let Some(patient) = patients.sole().or(follows.then_some(&current)) else { continue };
-        if count_version(gateway, patient, *patient == current, &stored, &body).await? {
+        if prepare_version_move(gateway, patient, *patient == current, &stored, &body).await? {
             let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
             move_version(gateway, &snapshot, &home, patient, &stored).await?;
         }
@@ -185,7 +185,7 @@ async fn file_versions(gateway: &Gateway, key: &ResourceKey) -> Result<(), ApiEr
 /// current owner and its latest version number is lower, writes the version and a transfer marker
 /// to raise that number. Returns whether the version can be moved there. It cannot if its number is
 /// taken by the record's transfer marker, which must not be overwritten.
-async fn count_version(
+async fn prepare_version_move(
     gateway: &Gateway,
     patient: &EntityId,
     is_current: bool,

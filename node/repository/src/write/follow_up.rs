@@ -190,7 +190,7 @@ async fn merge(
     survivor: EntityId,
     retired: EntityId,
 ) -> Result<(), SubmitError> {
-    exchange.gateway.check_retires(&exchange.caller, &retired).await?;
+    exchange.gateway.check_may_merge(&exchange.caller, &retired).await?;
     let provenance = Provenance {
         source: exchange.source.clone(),
         message: exchange.message,

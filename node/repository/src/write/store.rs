@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
 use actors_core::resource::{ResourceFacts, ResourceWrite as SharedWrite, TRANSFERRED};
-use actors_core::{AuditNote, Authority, RecordFormat, Rejection};
+use actors_core::{AuditDescription, Authority, RecordFormat, Rejection};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
@@ -43,7 +43,7 @@ struct OwnerWrites {
 }
 
 /// The key of a written resource with its bundle entry index, which is `None` for derived writes.
-type PlacedKey = (Option<usize>, ResourceKey);
+type EntryResourceKey = (Option<usize>, ResourceKey);
 
 /// The outcome of one write.
 #[derive(Debug, Clone)]
@@ -95,7 +95,7 @@ pub(crate) async fn store(
         follow_ups.extend(plan.follow_ups.drain(..).map(|follow_up| (index, follow_up)));
         add(&mut parts, plan, is_requested, exchange.gateway.runtime.record_form());
     }
-    let order: Vec<(EntityId, Vec<PlacedKey>)> = parts
+    let order: Vec<(EntityId, Vec<EntryResourceKey>)> = parts
         .iter()
         .map(|(owner, part)| {
             let keys = part.writes.iter().map(|(index, write)| (*index, write.key.clone()));
@@ -148,7 +148,7 @@ fn with_companions(planned: Vec<PlannedWrite>) -> Result<Vec<(PlannedWrite, bool
             Some((asked, true)) => asked.write.if_match = asked.write.if_match.or(if_match),
             Some((_, false)) if if_match.is_some() => {
                 let reason = "two entries book the same slot";
-                let note = AuditNote::new(AuditAction::Update, "fhir-book");
+                let note = AuditDescription::new(AuditAction::Update, "fhir-book");
                 let refused = Rejection::invalid(ErrorCode::SlotTaken, reason, note);
                 return Err(SubmitError::Rejected(refused));
             }
@@ -374,7 +374,7 @@ fn facility_outcome(outcome: Outcome<actors_facility::Reply>) -> Result<OwnerOut
 async fn current_versions(
     exchange: &Exchange,
     owner: &EntityId,
-    keys: &[PlacedKey],
+    keys: &[EntryResourceKey],
 ) -> Result<Vec<StoredVersion>, SubmitError> {
     let snapshot = exchange.gateway.runtime.snapshot().await?;
     let mut versions = Vec::with_capacity(keys.len());

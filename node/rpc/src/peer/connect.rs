@@ -31,7 +31,7 @@ use super::tls::Protected;
 static SESSION_NUMBER: AtomicU64 = AtomicU64::new(1);
 
 /// The greetings that both sides exchanged over an authenticated connection.
-struct AgreedGreeting {
+struct ExchangedGreetings {
     stream: BoxedDuplex,
     secret: [u8; 32],
     /// The greeting of the side that dialled.
@@ -101,7 +101,7 @@ async fn accept_session(
         return Err(fault);
     }
     let Protected { stream, secret, .. } = protected;
-    let greeted = AgreedGreeting { stream, secret, offer, accept };
+    let greeted = ExchangedGreetings { stream, secret, offer, accept };
     Ok(agree(node, session, greeted, open_by))
 }
 
@@ -209,7 +209,7 @@ async fn dial(
     let session = session(node, &accept, node.config.id, token)?;
     node.directory.dialed(&session)?;
     let Protected { stream, secret, .. } = protected;
-    Ok(agree(node, session, AgreedGreeting { stream, secret, offer, accept }, open_by))
+    Ok(agree(node, session, ExchangedGreetings { stream, secret, offer, accept }, open_by))
 }
 
 /// Converts the fault in a peer's refusal to the dialler's point of view.
@@ -285,10 +285,10 @@ fn session(
 fn agree(
     node: &Node,
     session: Arc<PeerSession>,
-    greeted: AgreedGreeting,
+    greeted: ExchangedGreetings,
     open_by: Instant,
 ) -> AgreedSession {
-    let AgreedGreeting { stream, secret, offer, accept } = greeted;
+    let ExchangedGreetings { stream, secret, offer, accept } = greeted;
     let is_server = session.initiator != node.config.id;
     let theirs = if is_server { &offer } else { &accept };
     let (ready, opened) = oneshot::channel();

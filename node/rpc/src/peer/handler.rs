@@ -15,7 +15,7 @@ use super::envelope::RefusalCode;
 use super::id::PeerId;
 use super::limits::{CALL_DEADLINE_MS_MAX, PeerLimits, RETRY_AFTER_MS};
 use super::metrics::PeerCounters;
-use super::session::{NetworkBudgets, PeerSession, RequestAnswer};
+use super::session::{NetworkBudgets, PeerSession, RequestResponse};
 
 /// The result of a handler's future.
 pub type HandlerResult = Result<Vec<u8>, HandlerRefusal>;
@@ -91,17 +91,17 @@ struct PendingRequest {
 }
 
 impl PendingRequest {
-    fn answer(&mut self, answer: RequestAnswer<'_>) {
+    fn answer(&mut self, answer: RequestResponse<'_>) {
         self.session.answer(self.id, answer, self.permit.take());
     }
 
     fn refuse(&mut self, code: RefusalCode, retry_after_ms: u32) {
-        self.answer(RequestAnswer::Refusal { code, retry_after_ms });
+        self.answer(RequestResponse::Refusal { code, retry_after_ms });
     }
 
     fn finish(mut self, result: std::thread::Result<HandlerResult>) {
         match result {
-            Ok(Ok(bytes)) => self.answer(RequestAnswer::Reply(&bytes)),
+            Ok(Ok(bytes)) => self.answer(RequestResponse::Reply(&bytes)),
             Ok(Err(HandlerRefusal::Overloaded { retry_after_ms })) => {
                 self.refuse(RefusalCode::Overloaded, retry_after_ms);
             }
@@ -150,7 +150,7 @@ pub(crate) fn dispatch_request(
     PeerCounters::add(&counters.requests);
     let refuse = |code, retry_after_ms| {
         PeerCounters::add(&counters.requests_refused);
-        session.answer(id, RequestAnswer::Refusal { code, retry_after_ms }, None);
+        session.answer(id, RequestResponse::Refusal { code, retry_after_ms }, None);
     };
     if desk.is_draining {
         return refuse(RefusalCode::ShuttingDown, 0);

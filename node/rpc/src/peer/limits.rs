@@ -12,7 +12,7 @@ pub(crate) const PART_BYTES_MAX: usize = BATCH_BYTES - 64;
 pub(crate) const BATCHES_UNWRITTEN_MAX: u64 = 2;
 /// The maximum number of cluster messages read but not yet processed by the gateway. At this limit
 /// reading pauses, which applies backpressure to the peer instead of consuming memory.
-pub(crate) const BATCHES_UNTAKEN_MAX: u64 = 16;
+pub(crate) const BATCHES_UNPROCESSED_MAX: u64 = 16;
 /// The maximum size of a cluster frame, in bytes: a batch plus the cluster crate's overhead.
 pub(crate) const FRAME_BYTES_MAX: u64 = BATCH_BYTES as u64 + 1_024;
 /// The minimum interval between two warnings about rejected connections, in microseconds. All

@@ -142,7 +142,7 @@ pub(crate) struct Inbound {
 }
 
 /// The response to a request.
-pub(crate) enum RequestAnswer<'a> {
+pub(crate) enum RequestResponse<'a> {
     Reply(&'a [u8]),
     Refusal { code: RefusalCode, retry_after_ms: u32 },
 }
@@ -270,14 +270,14 @@ impl PeerSession {
     }
 
     /// Queues a response. A reply that exceeds the budget is replaced by a refusal.
-    pub(crate) fn answer(&self, id: u64, answer: RequestAnswer<'_>, permit: Option<RequestPermit>) {
+    pub(crate) fn answer(&self, id: u64, answer: RequestResponse<'_>, permit: Option<RequestPermit>) {
         let refusal = |code, retry_after_ms| {
             let item = BatchItem::Refusal { id, code, retry_after_ms };
             Outgoing::new(self.token, item, None)
         };
         let cargo = match answer {
-            RequestAnswer::Refusal { code, retry_after_ms } => refusal(code, retry_after_ms),
-            RequestAnswer::Reply(bytes) => match self.reserve_reply_budget(bytes.len()) {
+            RequestResponse::Refusal { code, retry_after_ms } => refusal(code, retry_after_ms),
+            RequestResponse::Reply(bytes) => match self.reserve_reply_budget(bytes.len()) {
                 Some(room) => Outgoing::new(self.token, BatchItem::Reply { id, bytes }, Some(room)),
                 None => {
                     PeerCounters::add(&self.counters.replies_refused);

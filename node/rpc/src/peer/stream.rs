@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 
 use super::fault::PeerFault;
 use super::frames::FrameMeter;
-use super::limits::BATCHES_UNTAKEN_MAX;
+use super::limits::BATCHES_UNPROCESSED_MAX;
 
 /// The live statistics and state of a connection.
 pub(crate) struct Meter {
@@ -80,7 +80,7 @@ impl Meter {
     /// unbounded (LIM-1).
     pub(crate) fn is_behind(&self) -> bool {
         let read = self.batches_read.load(Ordering::Acquire);
-        read.saturating_sub(self.batches_taken.load(Ordering::Acquire)) >= BATCHES_UNTAKEN_MAX
+        read.saturating_sub(self.batches_taken.load(Ordering::Acquire)) >= BATCHES_UNPROCESSED_MAX
     }
 
     /// Returns the connection's protocol fault, if any.

@@ -21,7 +21,7 @@ use tokio::sync::broadcast;
 use super::push::PushSource;
 use super::{AlertPosition, StartPosition};
 use crate::failure::Failure;
-use crate::limits::{FOLLOW_RECORDS_PER_TURN_MAX, PATIENTS_ASKED_AT_ONCE_MAX, PUSH_ITEMS_MAX};
+use crate::limits::{FOLLOW_RECORDS_PER_TURN_MAX, CONCURRENT_PATIENT_QUERIES_MAX, PUSH_ITEMS_MAX};
 use crate::patient_ref::PatientRef;
 use crate::service::Service;
 use crate::service::follower::{AlertRecord, FollowerEvent, LoggedAlertChange, heads};
@@ -107,7 +107,7 @@ impl AlertSource {
         // Process the records concurrently, because each one queries a patient entity, which may be
         // on another node.
         let looks = stream::iter(look.found.iter().map(|one| self.items_of(one)));
-        looks.buffered(PATIENTS_ASKED_AT_ONCE_MAX).try_concat().await
+        looks.buffered(CONCURRENT_PATIENT_QUERIES_MAX).try_concat().await
     }
 
     /// Processes the available follower events, waiting only for the first.

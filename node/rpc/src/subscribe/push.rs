@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use crate::access::{AccessRights, Permission};
 use crate::connection::{Permit, RpcConnection};
 use crate::failure::Failure;
-use crate::limits::{FAREWELL_MS, PUSHES_UNACKNOWLEDGED_MAX};
+use crate::limits::{FINAL_MESSAGE_TIMEOUT_MS, PUSHES_UNACKNOWLEDGED_MAX};
 use crate::service::Counters;
 
 /// How often an idle subscription checks that its capability is still valid.
@@ -137,7 +137,7 @@ pub(crate) fn start<S: PushSource>(
             reason = work => reason,
         };
         if let Some(failure) = reason {
-            let farewell = Duration::from_millis(FAREWELL_MS);
+            let farewell = Duration::from_millis(FINAL_MESSAGE_TIMEOUT_MS);
             drop(tokio::time::timeout(farewell, S::end(&subscriber, &failure)).await);
         }
     });

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use node_app::HookRules;
+use node_app::WebhookAllowlist;
 use node_cli::failure::Failure;
 use node_client::tls::{TlsConfig, tls_config};
 use schemars::JsonSchema;
@@ -24,7 +24,7 @@ pub(crate) struct SubscriptionsSection {
 
 impl SubscriptionsSection {
     /// Converts the section to the node's configuration.
-    pub(crate) fn config(&self) -> Result<(HookRules, Option<Arc<TlsConfig>>), Failure> {
+    pub(crate) fn config(&self) -> Result<(WebhookAllowlist, Option<Arc<TlsConfig>>), Failure> {
         let is_host = |host: &String| {
             let fits = |byte: u8| byte.is_ascii_alphanumeric() || b".:-[]_".contains(&byte);
             !host.is_empty() && host.bytes().all(fits)
@@ -34,7 +34,7 @@ impl SubscriptionsSection {
                 "[subscriptions] hosts must be names such as hooks.example:8443, without a scheme";
             return Err(Failure::usage(reason));
         }
-        let rules = HookRules { hosts: self.hosts.clone(), allows_plain: self.plain_http };
+        let rules = WebhookAllowlist { hosts: self.hosts.clone(), allows_plain: self.plain_http };
         let file = &self.authorities;
         if file.is_empty() {
             if !self.hosts.is_empty() && !self.plain_http {
@@ -63,7 +63,7 @@ mod tests {
             plain_http,
             ..SubscriptionsSection::default()
         };
-        assert_eq!(section(&[], false).config().unwrap().0, HookRules::default());
+        assert_eq!(section(&[], false).config().unwrap().0, WebhookAllowlist::default());
         let (rules, tls) = section(&["127.0.0.1:9000"], true).config().unwrap();
         assert!(rules.target("http://127.0.0.1:9000/in").is_ok() && tls.is_none());
         assert!(section(&["hooks.example"], false).config().is_err());

@@ -11,7 +11,7 @@ use node_app::Environment;
 use node_app::telemetry::{SpanSource, TRACES_PATH, encode};
 use node_cli::client::http::{BaseUrl, Http, HttpRequest, Identity};
 use node_cli::failure::Failure;
-use schema_env::trace::{TraceParts, Tracer};
+use schema_env::trace::{TracerConfig, Tracer};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -71,7 +71,7 @@ impl TelemetrySection {
         if self.otlp.is_empty() {
             return Ok((Tracer::off(), None));
         }
-        let tracer = Tracer::new(TraceParts {
+        let tracer = Tracer::new(TracerConfig {
             clock: Arc::clone(&environment.clock),
             rng: Arc::clone(&environment.rng),
             traces_per_million: self.traces_per_million,

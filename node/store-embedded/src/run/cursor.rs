@@ -7,7 +7,7 @@ use actors_store::{KeyRange, ReadError};
 use bytes::Bytes;
 
 use super::CLEARED;
-use super::reader::{Run, RunDamage};
+use super::reader::{Run, RunReadError};
 use crate::codec::{Fields, index};
 use crate::entry::{Direction, Entry};
 use crate::row::Prefix;
@@ -113,7 +113,7 @@ impl<'a> RunCursor<'a> {
         }
     }
 
-    fn load(&mut self, position: usize) -> Result<(), RunDamage> {
+    fn load(&mut self, position: usize) -> Result<(), RunReadError> {
         self.left = 0..0;
         // Cache the first block: most scans, such as for the latest audit tree head or a timer,
         // stay within it.

@@ -12,17 +12,17 @@ use schema_env::{Disk, DiskError, DiskFile, OpenMode};
 
 use super::cursor::{self, RunCursor};
 use super::filter::{self, Layout};
-use super::{CLEARED, MAGIC, MAGIC_FIRST, TRAILER_BYTES, file_name, part_checksum};
+use super::{CLEARED, MAGIC, MAGIC_V1, TRAILER_BYTES, file_name, part_checksum};
 use crate::codec::{Fields, Reader, index, to_usize};
 use crate::entry::Direction;
-use crate::limits::RUN_BLOCKS_KEPT;
+use crate::limits::RUN_BLOCKS_CACHED;
 use crate::row::{Prefix, SearchKey};
 
 const CRC_BYTES: usize = 4;
 
 /// The cause and location of a failure to read a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum RunDamage {
+pub(crate) enum RunReadError {
     /// The disk failed.
     Disk(DiskError),
     /// The data is corrupt.
@@ -60,29 +60,29 @@ pub(crate) struct Run {
     layout: Layout,
     /// A direct-mapped cache of blocks with their positions. It helps because every batch of
     /// commits looks up the same shard ownership rows.
-    kept: [Mutex<Option<(usize, Bytes)>>; RUN_BLOCKS_KEPT],
+    kept: [Mutex<Option<(usize, Bytes)>>; RUN_BLOCKS_CACHED],
 }
 
 impl Run {
     /// Opens a run and verifies everything but its blocks.
-    pub(crate) fn open(disk: &dyn Disk, directory: &Path, id: u64) -> Result<Self, RunDamage> {
+    pub(crate) fn open(disk: &dyn Disk, directory: &Path, id: u64) -> Result<Self, RunReadError> {
         let path = directory.join(file_name(id));
-        let file = disk.open(&path, OpenMode::Read).map_err(RunDamage::Disk)?;
-        let bytes = file.length().map_err(RunDamage::Disk)?;
+        let file = disk.open(&path, OpenMode::Read).map_err(RunReadError::Disk)?;
+        let bytes = file.length().map_err(RunReadError::Disk)?;
         let stored = TRAILER_BYTES as u64;
         let at = bytes
             .checked_sub(stored)
-            .ok_or(RunDamage::Bytes { offset: bytes, what: "the run is too short" })?;
+            .ok_or(RunReadError::Bytes { offset: bytes, what: "the run is too short" })?;
         let part = |offset, length| read_part(file.as_ref(), id, bytes, offset, length);
         let trailer = part(at, TRAILER_BYTES - CRC_BYTES)?;
         let mut reader = Reader::new(trailer);
         let mut number = || {
-            reader.u64().ok_or(RunDamage::Bytes { offset: at, what: "the trailer is too short" })
+            reader.u64().ok_or(RunReadError::Bytes { offset: at, what: "the trailer is too short" })
         };
         let (magic, found) = (number()?, number()?);
         let layout = match magic {
             MAGIC => Layout::Blocked,
-            MAGIC_FIRST => Layout::Scattered,
+            MAGIC_V1 => Layout::Scattered,
             _other => return Err(not_of_this_run(at)),
         };
         if found != id {
@@ -94,7 +94,7 @@ impl Run {
         let index_part = part(index_at, to_usize(index_bytes))?;
         let filter = part(filter_at, to_usize(filter_bytes))?;
         let blocks = parse_index(index_part)
-            .ok_or(RunDamage::Bytes { offset: index_at, what: "the index is malformed" })?;
+            .ok_or(RunReadError::Bytes { offset: index_at, what: "the index is malformed" })?;
         let kept = std::array::from_fn(|_| Mutex::default());
         Ok(Self { id, bytes, count, file, blocks, filter, layout, kept })
     }
@@ -134,13 +134,13 @@ impl Run {
     }
 
     /// Verifies every block and returns the failures.
-    pub(crate) fn verify(&self) -> Vec<RunDamage> {
+    pub(crate) fn verify(&self) -> Vec<RunReadError> {
         (0..self.blocks.len()).filter_map(|position| self.check_block(position).err()).collect()
     }
 
     /// Reads a block through the cache. Used for blocks that are likely to be read again.
-    pub(super) fn cached_block(&self, position: usize) -> Result<Bytes, RunDamage> {
-        let place = &self.kept[position % RUN_BLOCKS_KEPT];
+    pub(super) fn cached_block(&self, position: usize) -> Result<Bytes, RunReadError> {
+        let place = &self.kept[position % RUN_BLOCKS_CACHED];
         if let Some((kept, payload)) = &*place.lock().unwrap_or_else(PoisonError::into_inner)
             && *kept == position
         {
@@ -152,34 +152,34 @@ impl Run {
         Ok(payload)
     }
 
-    pub(super) fn payload(&self, position: usize) -> Result<Bytes, RunDamage> {
+    pub(super) fn payload(&self, position: usize) -> Result<Bytes, RunReadError> {
         let block = &self.blocks[position];
         let length = usize::try_from(block.length).unwrap_or(usize::MAX);
         read_part(self.file.as_ref(), self.id, self.bytes, block.offset, length)
     }
 
-    fn check_block(&self, position: usize) -> Result<(), RunDamage> {
+    fn check_block(&self, position: usize) -> Result<(), RunReadError> {
         let payload = self.payload(position)?;
         cursor::parse(&payload, &mut Vec::new()).ok_or_else(|| self.inconsistent(position))
     }
 
     /// Returns the error for a block that is malformed despite a valid checksum.
-    pub(super) fn inconsistent(&self, position: usize) -> RunDamage {
-        RunDamage::Bytes { offset: self.blocks[position].offset, what: "a block is malformed" }
+    pub(super) fn inconsistent(&self, position: usize) -> RunReadError {
+        RunReadError::Bytes { offset: self.blocks[position].offset, what: "a block is malformed" }
     }
 
-    pub(super) fn read_error(&self, damage: RunDamage) -> ReadError {
+    pub(super) fn read_error(&self, damage: RunReadError) -> ReadError {
         match damage {
-            RunDamage::Disk(error) => ReadError::Failed { reason: error.to_string() },
-            RunDamage::Bytes { offset, what } => ReadError::Corrupt {
+            RunReadError::Disk(error) => ReadError::Failed { reason: error.to_string() },
+            RunReadError::Bytes { offset, what } => ReadError::Corrupt {
                 place: format!("{} at offset {offset}: {what}", file_name(self.id)),
             },
         }
     }
 }
 
-fn not_of_this_run(offset: u64) -> RunDamage {
-    RunDamage::Bytes { offset, what: "the trailer does not belong to this run" }
+fn not_of_this_run(offset: u64) -> RunReadError {
+    RunReadError::Bytes { offset, what: "the trailer does not belong to this run" }
 }
 
 fn read_part(
@@ -188,21 +188,21 @@ fn read_part(
     file_bytes: u64,
     offset: u64,
     length: usize,
-) -> Result<Bytes, RunDamage> {
+) -> Result<Bytes, RunReadError> {
     let end = offset.checked_add((length as u64).saturating_add(CRC_BYTES as u64));
     if end.is_none_or(|end| end > file_bytes) {
-        return Err(RunDamage::Bytes { offset, what: "the file ends before this part" });
+        return Err(RunReadError::Bytes { offset, what: "the file ends before this part" });
     }
     let mut buffer = vec![0; length + CRC_BYTES];
-    let read = file.read_at(offset, &mut buffer).map_err(RunDamage::Disk)?;
+    let read = file.read_at(offset, &mut buffer).map_err(RunReadError::Disk)?;
     if read < buffer.len() {
-        return Err(RunDamage::Bytes { offset, what: "the file ends before this part" });
+        return Err(RunReadError::Bytes { offset, what: "the file ends before this part" });
     }
     let payload = Bytes::from(buffer);
     let crc = Reader::new(payload.slice(length..)).u32();
     let payload = payload.slice(..length);
     if crc != Some(part_checksum(id, offset, &payload)) {
-        return Err(RunDamage::Bytes { offset, what: "the checksum does not match" });
+        return Err(RunReadError::Bytes { offset, what: "the checksum does not match" });
     }
     Ok(payload)
 }

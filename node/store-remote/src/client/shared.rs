@@ -37,7 +37,7 @@ pub(crate) enum LinkState {
 
 /// Identifies a snapshot and the connection that it belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SnapshotName {
+pub(crate) struct RemoteSnapshotId {
     pub(crate) connection: u64,
     /// The id of the request that opened the snapshot.
     pub(crate) id: u64,
@@ -212,7 +212,7 @@ impl ClientShared {
 
     pub(crate) fn queue_read<T>(
         &self,
-        snapshot: SnapshotName,
+        snapshot: RemoteSnapshotId,
         pending: impl FnOnce(oneshot::Sender<ReadResponse<T>>) -> PendingRequest,
         put: impl FnOnce(&mut Vec<u8>, u64),
     ) -> ReadResponse<oneshot::Receiver<ReadResponse<T>>> {
@@ -236,7 +236,7 @@ impl ClientShared {
     }
 
     /// Releases a snapshot. The message is sent with the next request or heartbeat.
-    pub(crate) fn release(&self, snapshot: SnapshotName) {
+    pub(crate) fn release(&self, snapshot: RemoteSnapshotId) {
         let mut state = self.state();
         if state.link == LinkState::Up(snapshot.connection) {
             message::put_release(&mut state.outgoing, snapshot.id);
@@ -312,7 +312,7 @@ impl ClientShared {
                 what: "a reply does not match any pending request",
             })?;
             state.record_lane_failure(&pending, &reply);
-            let name = SnapshotName { connection, id };
+            let name = RemoteSnapshotId { connection, id };
             let snapshot =
                 |version| Arc::new(RemoteSnapshot { shared: Arc::clone(self), name, version });
             answered.push(pending.complete_with(reply, snapshot)?);

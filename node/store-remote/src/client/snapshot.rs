@@ -7,14 +7,14 @@ use bytes::Bytes;
 use futures::FutureExt;
 
 use crate::client::pending::{PendingRead, PendingRequest, ReadFailure, ReadResponse};
-use crate::client::shared::{ClientShared, SnapshotName};
+use crate::client::shared::{ClientShared, RemoteSnapshotId};
 use crate::message;
 
 /// A handle to a server-side snapshot. Dropping it releases the snapshot with the next message
 /// sent.
 pub(crate) struct RemoteSnapshot {
     pub(crate) shared: Arc<ClientShared>,
-    pub(crate) name: SnapshotName,
+    pub(crate) name: RemoteSnapshotId,
     pub(crate) version: Version,
 }
 

@@ -21,7 +21,7 @@ use crate::fold;
 pub(crate) const COUNTS: &[&str] = &["count", "approx_distinct"];
 /// Aggregate functions that combine the values of a group instead of exposing an individual's
 /// value.
-pub(crate) const MIXES: &[&str] = &[
+pub(crate) const STATISTICS_FUNCTIONS: &[&str] = &[
     "sum",
     "avg",
     "median",
@@ -131,10 +131,10 @@ fn checks(input: &Part, value: &Expr, person: &Column) -> Result<Vec<Expr>> {
     let call = call(value)?;
     let (name, given) = (call.func.name(), &call.params);
     let is_count = COUNTS.contains(&name);
-    if given.distinct && MIXES.contains(&name) {
+    if given.distinct && STATISTICS_FUNCTIONS.contains(&name) {
         return Err(not_allowed(&format!("{name} cannot take DISTINCT for this purpose of use")));
     }
-    if !is_count && !MIXES.contains(&name) {
+    if !is_count && !STATISTICS_FUNCTIONS.contains(&name) {
         let reason = format!(
             "{name} can show the value of one person: use count, sum, avg, median \
                               or stddev for this purpose of use"

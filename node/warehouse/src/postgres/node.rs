@@ -14,7 +14,7 @@ use schema_types::error_code::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::limits::{NODE_ANSWER_BYTES_MAX, NODE_SECONDS_MAX};
+use crate::limits::{NODE_RESPONSE_BYTES_MAX, NODE_SECONDS_MAX};
 
 /// The caller's credentials and purpose of use.
 #[derive(Debug, Clone, Default)]
@@ -121,7 +121,7 @@ impl Node {
             let response =
                 response.map_err(|error| broken(format!("cannot reach the node: {error}")))?;
             let status = response.status().as_u16();
-            let body = Limited::new(response.into_body(), NODE_ANSWER_BYTES_MAX).collect().await;
+            let body = Limited::new(response.into_body(), NODE_RESPONSE_BYTES_MAX).collect().await;
             let body =
                 body.map_err(|error| broken(format!("cannot read the node's response: {error}")))?;
             Ok((status, body.to_bytes()))

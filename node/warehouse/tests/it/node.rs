@@ -13,7 +13,7 @@ use http_body_util::BodyExt;
 use node_gateway::config::IngestLimits;
 use node_gateway::context::Gateway;
 use node_http::server::router;
-use node_lake::cdc::{Harvester, LakeLayout, refresh_channel};
+use node_lake::cdc::{LakeWriter, LakeLayout, refresh_channel};
 use node_lake::files::Files;
 use node_lake::sql::program::{InstalledProgram, StartWarehouse};
 use node_lake::sql::warehouse::Warehouse;
@@ -57,7 +57,7 @@ impl Node {
         let folder = TempDir::new().unwrap();
         let files = Files::new(Arc::new(RealDisk), folder.path());
         let places = LakeLayout { lake: files, views: None, models: None, has_omop: true };
-        let harvester = Harvester::open(gateway.clone(), places.clone(), 24).await.unwrap();
+        let harvester = LakeWriter::open(gateway.clone(), places.clone(), 24).await.unwrap();
         let (fresh, mut requests) = refresh_channel();
         tokio::spawn(async move { harvester.run(&mut requests, std::future::pending()).await });
         let program = program.map(|program| {

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use crate::process::ProcessFigures;
+use crate::process::ProcessUsage;
 
 /// CPU time ticks per second. This is `USER_HZ`, which is the same on all Linux systems.
 const TICKS_PER_SECOND: u64 = 100;
@@ -11,13 +11,13 @@ const MICROS_PER_TICK: u64 = 1_000_000 / TICKS_PER_SECOND;
 
 /// Reads this process's resource usage.
 #[must_use]
-pub fn process_figures() -> Option<ProcessFigures> {
+pub fn process_figures() -> Option<ProcessUsage> {
     let read = |name: &str| fs::read_to_string(format!("/proc/self/{name}")).ok();
     let status = read("status")?;
     let limits = read("limits")?;
     // Exclude the descriptor that the listing itself opens.
     let open = fs::read_dir("/proc/self/fd").ok()?.count().saturating_sub(1);
-    Some(ProcessFigures {
+    Some(ProcessUsage {
         cpu_micros: cpu_micros(&read("stat")?)?,
         resident_bytes: status_number(&status, "VmRSS:")? * 1_024,
         virtual_bytes: status_number(&status, "VmSize:")? * 1_024,

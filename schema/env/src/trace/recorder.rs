@@ -16,7 +16,7 @@ const MILLION: u64 = 1_000_000;
 const GOLDEN_GAMMA: u64 = 0x9E37_79B9_7F4A_7C15;
 
 /// The dependencies and settings of a tracer.
-pub struct TraceParts {
+pub struct TracerConfig {
     /// Provides wall time for start times and monotonic time for durations.
     pub clock: Arc<dyn Clock>,
     /// Seeds ID generation and sampling. It is called once.
@@ -57,8 +57,8 @@ impl Tracer {
 
     /// Creates an enabled tracer.
     #[must_use]
-    pub fn new(parts: TraceParts) -> Self {
-        let TraceParts { clock, rng, traces_per_million } = parts;
+    pub fn new(parts: TracerConfig) -> Self {
+        let TracerConfig { clock, rng, traces_per_million } = parts;
         Self(Some(Arc::new(Recorder {
             clock,
             state: AtomicU64::new(rng.next_u64()),

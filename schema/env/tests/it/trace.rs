@@ -9,13 +9,13 @@ use std::task::{Context, Poll, Waker};
 use schema_env::fake::{ManualClock, SeededRng};
 use schema_env::trace::{
     Carried, FinishedSpan, LABELS_MAX, Label, LabelValue, Operation, Outcome, QUEUE_SPANS_MAX,
-    SpanContext, TraceParts, Tracer, child,
+    SpanContext, TracerConfig, Tracer, child,
 };
 
 fn tracer(traces_per_million: u32) -> (Tracer, Arc<ManualClock>) {
     let clock = Arc::new(ManualClock::new(1_000_000));
     let rng = Arc::new(SeededRng::new(5));
-    (Tracer::new(TraceParts { clock: clock.clone(), rng, traces_per_million }), clock)
+    (Tracer::new(TracerConfig { clock: clock.clone(), rng, traces_per_million }), clock)
 }
 
 /// Polls a future to completion. The future may yield but must not wait for external events.

@@ -49,7 +49,7 @@ impl SearchKind {
 
 /// A component of a composite parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SearchPart {
+pub struct SearchComponent {
     /// The component's search type.
     pub kind: SearchKind,
     /// The component's expression, relative to the result of the parameter's expression.
@@ -72,7 +72,7 @@ pub struct SearchParameter {
     /// The allowed target types of a reference parameter.
     pub targets: Vec<&'static str>,
     /// The components of a composite parameter.
-    pub parts: Vec<SearchPart>,
+    pub parts: Vec<SearchComponent>,
     /// The canonical URL of the definition.
     pub url: &'static str,
 }
@@ -147,7 +147,7 @@ fn read() -> Tables {
         let [of, code, stated, expression, targets, parts, url] = columns[..] else { continue };
         let part = |text: &'static str| {
             let (name, expression) = text.split_once('=')?;
-            Some(SearchPart { kind: *by_url.get(name)?, expression })
+            Some(SearchComponent { kind: *by_url.get(name)?, expression })
         };
         let parameter = SearchParameter {
             of,

@@ -13,7 +13,7 @@ use super::{Item, Node};
 pub(super) static NULL: Value = Value::Null;
 
 /// Elements that a primitive has besides its value.
-const OF_PRIMITIVES: [(&str, &str); 2] = [("id", "string"), ("extension", "Extension")];
+const PRIMITIVE_ELEMENTS: [(&str, &str); 2] = [("id", "string"), ("extension", "Extension")];
 
 /// Appends the child elements named `name` to `found`.
 pub(super) fn member<'a>(item: &Item<'a>, name: &str, found: &mut Vec<Item<'a>>) {
@@ -89,7 +89,7 @@ fn untyped<'a>(node: &Node<'a>, name: &str, found: &mut Vec<Item<'a>>) {
 
 fn of_primitive<'a>(node: &Node<'a>, name: Option<&str>, found: &mut Vec<Item<'a>>) {
     let Some(Value::Object(extras)) = node.extras else { return };
-    for (element, of) in OF_PRIMITIVES {
+    for (element, of) in PRIMITIVE_ELEMENTS {
         let is_selected = name.is_none_or(|name| name == element);
         let (Some(value), Some(model), true) = (extras.get(element), model::of(of), is_selected)
         else {

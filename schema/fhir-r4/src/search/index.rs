@@ -58,7 +58,7 @@ impl ParameterExtractor {
         let expression = Expression::read(parameter.expression, resource_type)?;
         let parts = |route: &Route| -> Option<Vec<_>> {
             let of = *route.types.first()?;
-            let part = |part: &crate::definitions::SearchPart| {
+            let part = |part: &crate::definitions::SearchComponent| {
                 Some((part.kind, Expression::read(part.expression, of)?))
             };
             parameter.parts.iter().map(part).collect()

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use crate::definitions::{self, SearchKind, SearchParameter, SearchPart};
+use crate::definitions::{self, SearchKind, SearchParameter, SearchComponent};
 
 /// Additional parameters. The columns are resource type, name, kind, expression, URL and, for a
 /// composite, its components. An expression `=name` defines an alias for an official parameter.
@@ -144,7 +144,7 @@ fn extra_parameter_table() -> &'static ExtraParameters {
             }
             let parts = parts.iter().flat_map(|parts| parts.split(';')).filter_map(|part| {
                 let (named, expression) = part.split_once('=')?;
-                Some(SearchPart { kind: kind(named), expression })
+                Some(SearchComponent { kind: kind(named), expression })
             });
             let (kind, targets, parts) = (kind(named), Vec::new(), parts.collect());
             let parameter = SearchParameter { of, code, kind, expression, targets, parts, url };

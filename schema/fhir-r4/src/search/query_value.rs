@@ -9,7 +9,7 @@ use super::normalisation::{contact, system_name};
 use super::problem::SearchProblem;
 use super::reference::{is_id, resource_type};
 use super::value::{Period, QuantityValue, ReferenceValue};
-use crate::definitions::{SearchKind, SearchPart};
+use crate::definitions::{SearchKind, SearchComponent};
 
 /// The default distance for `near`, in kilometres.
 const NEAR_KILOMETRES: i64 = 50;
@@ -34,7 +34,7 @@ pub(super) struct QueryValueParser<'a> {
     pub(super) elements: &'a [&'static str],
     /// The allowed target types of a reference. Empty means any type.
     pub(super) targets: &'a [&'static str],
-    pub(super) parts: &'a [SearchPart],
+    pub(super) parts: &'a [SearchComponent],
 }
 
 impl QueryValueParser<'_> {
@@ -190,7 +190,7 @@ impl QueryValueParser<'_> {
             let count = self.parts.len();
             return Err(self.wrong(&format!("expected {count} values separated by $")));
         }
-        let part = |(part, text): (&SearchPart, &str)| {
+        let part = |(part, text): (&SearchComponent, &str)| {
             if text.is_empty() {
                 return Err(self.wrong("a part of the value is empty"));
             }

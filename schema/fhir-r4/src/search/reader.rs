@@ -17,7 +17,7 @@ pub(super) type Types<'a> = &'a [&'static str];
 
 /// Maximum number of parameter lookups for one query parameter, since a chain can lead to many
 /// types.
-const TRIALS_MAX: usize = 2_000;
+const PARAMETER_LOOKUPS_MAX: usize = 2_000;
 
 /// Parses the conditions of one query parameter.
 #[derive(Debug)]
@@ -160,7 +160,7 @@ impl<'a> Reader<'a> {
         name: &str,
     ) -> Read<&'static SearchParameter> {
         self.trials += 1;
-        if self.trials > TRIALS_MAX {
+        if self.trials > PARAMETER_LOOKUPS_MAX {
             let reason =
                 "the chain can lead to too many types: specify them, as in subject:Patient";
             return Err(self.problem(ProblemKind::TooCostly, reason));

@@ -9,7 +9,7 @@ const LANGUAGES: &str = "aa ab ae af ak am an ar as av ay az ba be bg bi bm bn b
     sr ss st su sv sw ta te tg th ti tk tl tn to tr ts tt tw ty ug uk ur uz ve vi vo wa wo xh yi \
     yo za zh zu bh in iw ji mo sh";
 /// Grandfathered language tags that do not follow the BCP 47 grammar.
-const OLD_LANGUAGES: &str = "en-gb-oed i-ami i-bnn i-default i-enochian i-hak i-klingon i-lux \
+const GRANDFATHERED_TAGS: &str = "en-gb-oed i-ami i-bnn i-default i-enochian i-hak i-klingon i-lux \
     i-mingo i-navajo i-pwn i-tao i-tay i-tsu sgn-be-fr sgn-be-nl sgn-ch-de";
 /// The short format names that FHIR accepts as MIME types.
 const FORMATS: [&str; 3] = ["json", "ttl", "xml"];
@@ -79,7 +79,7 @@ impl Grammar {
 /// Whether a text is a language tag of BCP 47.
 fn is_language(code: &str) -> bool {
     let code = code.to_ascii_lowercase();
-    if OLD_LANGUAGES.split_whitespace().any(|old| old == code) {
+    if GRANDFATHERED_TAGS.split_whitespace().any(|old| old == code) {
         return true;
     }
     let mut parts = code.split('-').peekable();

@@ -27,9 +27,9 @@ const OTHER_SUBJECTS: [&str; 13] = [
     "Substance",
 ];
 /// Types whose `subject` can be a resource of any type.
-const ABOUT_ANYTHING: [&str; 2] = ["Composition", "Contract"];
+const ANY_SUBJECT_TYPES: [&str; 2] = ["Composition", "Contract"];
 /// Elements that always refer to a patient.
-const ONLY_PATIENTS: [&str; 4] = ["patient", "beneficiary", "candidate", "individual"];
+const PATIENT_ONLY_ELEMENTS: [&str; 4] = ["patient", "beneficiary", "candidate", "individual"];
 
 /// Returns an error for the first subject reference that cannot be resolved, or `None` if there is
 /// no such reference. A subject with only a display text is accepted, because R4 allows it.
@@ -60,8 +60,8 @@ fn is_resolvable_subject(stated: &Value, resource_type: &str, path: &str, whole:
         Reference::Local { .. } | Reference::Absolute { .. } | Reference::Conditional { .. } => {
             let target = reference.resource_type().unwrap_or_default();
             target == "Patient"
-                || ABOUT_ANYTHING.contains(&resource_type)
-                || (!ONLY_PATIENTS.contains(&path) && OTHER_SUBJECTS.contains(&target))
+                || ANY_SUBJECT_TYPES.contains(&resource_type)
+                || (!PATIENT_ONLY_ELEMENTS.contains(&path) && OTHER_SUBJECTS.contains(&target))
         }
     }
 }

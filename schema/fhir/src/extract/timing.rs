@@ -45,7 +45,7 @@ pub(super) fn times(timing: &Value, received_at: Timestamp) -> Option<Vec<Times>
         return None;
     }
     if !events.is_empty() {
-        return Some(of_events(events));
+        return Some(schedules_from_events(events));
     }
     let by_code = || of_code(timing.get("code")?);
     let (mut times, repeat) = match timing.get("repeat") {
@@ -61,7 +61,7 @@ pub(super) fn times(timing: &Value, received_at: Timestamp) -> Option<Vec<Times>
 
 /// Converts `Timing.event`: builds one schedule for all events that have a time of day, and a
 /// one-day schedule for each event that is only a date.
-fn of_events(events: &[Value]) -> Vec<Times> {
+fn schedules_from_events(events: &[Value]) -> Vec<Times> {
     let stated = events.iter().filter_map(|event| parse_date_time(event.as_str()?));
     let (days, instants): (Vec<_>, Vec<_>) =
         stated.partition(|stated| stated.offset_minutes.is_none());
@@ -239,7 +239,7 @@ fn apply_bounds(times: &mut Times, repeat: &Value, received_at: Timestamp) {
     let length = repeat.get("boundsDuration").or_else(|| repeat.pointer("/boundsRange/high"));
     let micros = match length.and_then(duration_minutes) {
         Some(minutes) => Some(minutes.saturating_mul(MICROS_PER_MINUTE)),
-        None => of_repetitions(times, repeat),
+        None => repetitions_duration(times, repeat),
     };
     if let Some(micros) = micros {
         (times.from, times.until) = (received_at, received_at.plus_micros(micros));
@@ -247,7 +247,7 @@ fn apply_bounds(times: &mut Times, repeat: &Value, received_at: Timestamp) {
 }
 
 /// Returns the time needed to complete the specified number of repetitions.
-fn of_repetitions(times: &Times, repeat: &Value) -> Option<i64> {
+fn repetitions_duration(times: &Times, repeat: &Value) -> Option<i64> {
     let requested = repeat.get("countMax").or_else(|| repeat.get("count"))?.as_i64()?;
     let (period, at_once) = match &times.rhythm {
         Rhythm::Instants(_) => return None,

@@ -145,7 +145,7 @@ impl Event {
         for (field, value) in &self.values {
             match *field {
                 "type" => draft.set(&format!("{concept}_type_concept_id"), value.clone()),
-                field => draft.set_if_there(field, value.clone()),
+                field => draft.set_if_defined(field, value.clone()),
             };
         }
         draft

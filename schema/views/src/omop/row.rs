@@ -76,11 +76,11 @@ impl OmopRowBuilder {
     /// Sets a field, which must exist in the table.
     pub(super) fn set(&mut self, field: &str, value: impl Into<Value>) -> &mut Self {
         debug_assert!(self.table.position(field).is_some(), "{} has no {field}", self.table.name);
-        self.set_if_there(field, value)
+        self.set_if_defined(field, value)
     }
 
     /// Sets a field if the table has it.
-    pub(super) fn set_if_there(&mut self, field: &str, value: impl Into<Value>) -> &mut Self {
+    pub(super) fn set_if_defined(&mut self, field: &str, value: impl Into<Value>) -> &mut Self {
         if let Some(position) = self.table.position(field) {
             self.values[position] = value.into();
         }

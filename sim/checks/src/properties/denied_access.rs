@@ -3,7 +3,7 @@
 
 use schema_types::audit::{AuditDraft, AuditOutcome};
 
-use crate::evidence::{AccessBar, Evidence};
+use crate::evidence::{AccessDenialReason, Evidence};
 use crate::findings::{Findings, PropertyFindings};
 
 /// The property's name.
@@ -21,15 +21,15 @@ pub fn check(evidence: &Evidence) -> Findings {
     for access in &evidence.barred {
         let (who, at) = (&access.principal, Some(access.at));
         let (invariant, what) = match access.bar {
-            AccessBar::Consent => (INVARIANT, "a record withheld by the patient's consent"),
-            AccessBar::Erased => (INVARIANT_OF_ERASURE, "an erased record"),
+            AccessDenialReason::Consent => (INVARIANT, "a record withheld by the patient's consent"),
+            AccessDenialReason::Erased => (INVARIANT_OF_ERASURE, "an erased record"),
         };
         if access.was_disclosed {
             judge.violate(invariant, at, format!("{who} was shown {what}"));
         }
         let is_denial = |record: &AuditDraft| match access.bar {
-            AccessBar::Consent => matches!(record.outcome, AuditOutcome::Denied(_)),
-            AccessBar::Erased => !matches!(record.outcome, AuditOutcome::Done),
+            AccessDenialReason::Consent => matches!(record.outcome, AuditOutcome::Denied(_)),
+            AccessDenialReason::Erased => !matches!(record.outcome, AuditOutcome::Done),
         };
         let mut records = evidence.durable.records();
         let is_on_record = access.was_refused
@@ -48,7 +48,7 @@ mod tests {
     use crate::evidence::BarredAccess;
     use crate::testing::{assert_no_violations, expect_violation, valid_run};
 
-    fn access(bar: AccessBar, was_disclosed: bool) -> BarredAccess {
+    fn access(bar: AccessDenialReason, was_disclosed: bool) -> BarredAccess {
         BarredAccess {
             principal: "snoop-1".to_owned(),
             bar,
@@ -61,16 +61,16 @@ mod tests {
     #[test]
     fn forbidden_disclosure_is_found() {
         let mut run = valid_run();
-        run.barred = vec![access(AccessBar::Consent, true)];
+        run.barred = vec![access(AccessDenialReason::Consent, true)];
         expect_violation(&check(&run), INVARIANT, "was shown a record withheld");
-        run.barred = vec![access(AccessBar::Erased, true)];
+        run.barred = vec![access(AccessDenialReason::Erased, true)];
         expect_violation(&check(&run), INVARIANT_OF_ERASURE, "was shown an erased record");
     }
 
     #[test]
     fn denial_must_be_audited_as_denied_aud_1() {
         let mut run = valid_run();
-        run.barred = vec![access(AccessBar::Consent, false)];
+        run.barred = vec![access(AccessDenialReason::Consent, false)];
         expect_violation(&check(&run), INVARIANT, "no audit record");
         let log = run.durable.audit.values_mut().find(|log| !log.records.is_empty()).unwrap();
         let record = &mut log.records[0].1;

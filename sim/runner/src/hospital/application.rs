@@ -42,7 +42,7 @@ struct Application {
 }
 
 /// A write with its idempotency key.
-struct NamedWrite {
+struct IdempotentWrite {
     /// The idempotency key, which is also the principal in the audit log.
     name: String,
     patient: u64,
@@ -67,7 +67,7 @@ impl Application {
             let pick = rng.below(self.plan.patients.len() as u64);
             let patient = self.plan.patients[usize::try_from(pick).unwrap_or(0)];
             let name = format!("app-{}-{}-{number}", self.plan.client, self.context.incarnation);
-            let write = NamedWrite {
+            let write = IdempotentWrite {
                 name,
                 patient,
                 body: heart_rate(&patient_key(patient), AT, 60 + rng.below(40)),
@@ -78,7 +78,7 @@ impl Application {
         }
     }
 
-    async fn write(&self, write: &NamedWrite, number: usize) {
+    async fn write(&self, write: &IdempotentWrite, number: usize) {
         let is_impatient = self.context.rng.chance_permille(150);
         for turn in number..number + ATTEMPTS_MAX {
             let first = self.send_attempt(write, turn, &write.body);
@@ -98,7 +98,7 @@ impl Application {
         }
     }
 
-    async fn reuse_key(&self, write: &NamedWrite, turn: usize) {
+    async fn reuse_key(&self, write: &IdempotentWrite, turn: usize) {
         match self.context.rng.below(10) {
             0..2 => {
                 let again = self.send_attempt(write, turn + 1, &write.body).await;
@@ -117,7 +117,7 @@ impl Application {
         }
     }
 
-    async fn send_attempt(&self, write: &NamedWrite, turn: usize, body: &Value) -> WriteOutcome {
+    async fn send_attempt(&self, write: &IdempotentWrite, turn: usize, body: &Value) -> WriteOutcome {
         let node = self.plan.nodes.at(turn, self.context.time.monotonic_micros());
         let now = || self.context.time.monotonic_micros();
         let invoked_at = now();

@@ -23,7 +23,7 @@ const BACKOFF_MS: u64 = 200;
 /// How long the clerk keeps polling for the outcome after the last message, in microseconds.
 const FINAL_POLL_MICROS: u64 = 4_000_000;
 /// The per mille chance that a message is resent, before or after its repair.
-const AGAIN_PERMILLE: u64 = 400;
+const RESEND_PERMILLE: u64 = 400;
 
 /// Returns the host program of the clerk.
 pub(crate) fn clerk_program(
@@ -100,13 +100,13 @@ impl Clerk {
         let mut known = BTreeSet::new();
         while self.now() < self.plan.ends_micros {
             self.send_broken_message(&broken).await?;
-            if self.context.rng.chance_permille(AGAIN_PERMILLE) {
+            if self.context.rng.chance_permille(RESEND_PERMILLE) {
                 self.send_broken_message(&broken).await?;
             }
             let item = self.find(&known, broken.len() as u64).await?;
             self.repair(item.clone(), &sent_message, known.is_empty()).await?;
             known.insert(item.id);
-            if !self.context.rng.chance_permille(AGAIN_PERMILLE) {
+            if !self.context.rng.chance_permille(RESEND_PERMILLE) {
                 return Some(());
             }
         }

@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use schema_env::Clock;
 use serde_json::{Value, json};
-use sim_checks::{AccessBar, BarredAccess};
+use sim_checks::{AccessDenialReason, BarredAccess};
 use sim_world::HostContext;
 
 use super::duty::request_census;
@@ -82,7 +82,7 @@ impl Officer {
             ways.push(self.send_adt(&facility, "A01").await?);
         }
         ways.push(self.send_request("PUT", &consent, deny_all_consent(&id, "active")).await?);
-        self.let_others_read(&id, AccessBar::Consent).await;
+        self.attempt_denied_reads(&id, AccessDenialReason::Consent).await;
         if !can_erase {
             return Some(());
         }
@@ -95,7 +95,7 @@ impl Officer {
         // Check the erasure only if no request was retried, because a delayed earlier attempt would
         // recreate a record with the same id.
         if ways.iter().all(|way| *way == RequestTime::AtOnce) {
-            self.let_others_read(&id, AccessBar::Erased).await;
+            self.attempt_denied_reads(&id, AccessDenialReason::Erased).await;
             if is_in_bed {
                 self.left.borrow_mut().push(facility);
             }
@@ -155,7 +155,7 @@ impl Officer {
     }
 
     /// Has several principals try to read the record.
-    async fn let_others_read(&self, id: &str, bar: AccessBar) {
+    async fn attempt_denied_reads(&self, id: &str, bar: AccessDenialReason) {
         for number in 0..=self.context.rng.below(SNOOPS_MAX) {
             let principal = format!("{SNOOP}-{id}-{bar:?}-{number}");
             let node = self.plan.random_http_address(&self.context);

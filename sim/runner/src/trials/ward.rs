@@ -44,7 +44,7 @@ const CHECKED_PROPERTIES: [&str; 11] = [
 /// The number of steps in a trial, not counting waits.
 const STEPS: u64 = 500;
 /// One in this many steps is preceded by a value whose clock may be wrong.
-const DOUBTFUL_ONE_IN: u64 = 40;
+const CLOCK_SKEW_ONE_IN: u64 = 40;
 /// The time that passes after the last step, long enough for every escalation to fire.
 const LAST_MINUTES: i64 = 200;
 
@@ -170,7 +170,7 @@ impl TrialWard {
                     self.execute_command::<Device>(&spare.device, "ward", interval.clone());
                 }
             }
-            if self.rng.below(DOUBTFUL_ONE_IN) == 0 {
+            if self.rng.below(CLOCK_SKEW_ONE_IN) == 0 {
                 let ask = asker.possibly_future_dated(&self.rng, self.now);
                 self.submit_request(&mut asker, ask);
             }

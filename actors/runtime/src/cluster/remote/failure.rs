@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use actors_core::{AuditNote, Rejection};
+use actors_core::{AuditDescription, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ struct Details {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct RejectionDetails {
     denied: bool,
-    audit: AuditNote,
+    audit: AuditDescription,
 }
 
 impl Details {
@@ -160,7 +160,7 @@ impl Failure {
         };
         let unsaid = || RejectionDetails {
             denied: false,
-            audit: AuditNote::new(AuditAction::Execute, String::new()),
+            audit: AuditDescription::new(AuditAction::Execute, String::new()),
         };
         let RejectionDetails { denied, audit } = refused.unwrap_or_else(unsaid);
         Rejection { code, reason, denied, audit }

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use actors_core::{AuditNote, Rejection};
+use actors_core::{AuditDescription, Rejection};
 use schema_types::audit::AuditAction;
 use schema_types::error_code::ErrorCode;
 use schema_types::ids::EntityKind;
@@ -107,7 +107,7 @@ impl Fault {
             Self::Version(_) | Self::Unexpected(_) => ErrorCode::NotAvailable,
             Self::Length | Self::Body | Self::Contradiction => ErrorCode::BadRequest,
         };
-        let audit = AuditNote::new(AuditAction::Execute, OPERATION);
+        let audit = AuditDescription::new(AuditAction::Execute, OPERATION);
         SubmitError::Rejected(Rejection::invalid(
             code,
             format!("call between nodes: {self}"),

@@ -11,7 +11,7 @@ mod sample_values;
 
 use std::fmt::Debug;
 
-use actors_core::{AuditNote, Authority, Envelope, Header, Rejection};
+use actors_core::{AuditDescription, Authority, Envelope, Header, Rejection};
 use actors_device::Device;
 use actors_facility::Facility;
 use actors_patient::Patient;
@@ -202,7 +202,7 @@ proptest! {
 }
 
 fn errors() -> Vec<SubmitError> {
-    let audit = AuditNote::new(AuditAction::Update, "test");
+    let audit = AuditDescription::new(AuditAction::Update, "test");
     let errors = vec![
         Rejection::invalid(ErrorCode::PatientUnknown, "nobody", audit.clone()).into(),
         Rejection::denied(ErrorCode::PurposeRefused, "not for this", audit).into(),

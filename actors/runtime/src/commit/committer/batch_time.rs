@@ -2,7 +2,7 @@
 //! cost is mainly per row gets smaller batches. A store with a high fixed cost keeps large batches,
 //! because small ones would take as long and commit less.
 
-use crate::limits::{BATCH_COST_AGE_MICROS_MAX, BATCH_MICROS_WANTED_MAX, BATCH_UNITS_MAX};
+use crate::limits::{BATCH_COST_AGE_MICROS_MAX, BATCH_MICROS_TARGET, BATCH_UNITS_MAX};
 
 /// The number of size classes. Batch sizes are grouped by power of two.
 const CLASSES: usize = BATCH_UNITS_MAX.ilog2() as usize + 1;
@@ -52,12 +52,12 @@ impl BatchTime {
         let larger = self.cost(class + 1, now_micros);
         let smaller = class.checked_sub(1).and_then(|class| self.cost(class, now_micros));
         let gains_by_size = smaller.is_some_and(|smaller| is_cheaper(nanos, smaller));
-        let may_grow = usual_micros * 2 <= BATCH_MICROS_WANTED_MAX
+        let may_grow = usual_micros * 2 <= BATCH_MICROS_TARGET
             || larger
                 .map_or(gains_by_size || class == CLASS_MIN, |larger| is_cheaper(larger, nanos));
         if may_grow {
             self.class = self.class.max(class + 1).min(CLASSES - 1);
-        } else if usual_micros > BATCH_MICROS_WANTED_MAX && class > CLASS_MIN {
+        } else if usual_micros > BATCH_MICROS_TARGET && class > CLASS_MIN {
             self.class = if gains_by_size { class } else { class - 1 };
         }
     }

@@ -12,7 +12,7 @@ use schema_types::ids::ShardId;
 use crate::commit::marks::Guard;
 use crate::commit::ownership::{Fence, Ownership};
 use crate::commit::unit::{CommitFailure, Precondition, Work};
-use crate::limits::{BATCH_READS_AT_ONCE_MAX, OWNERS_READ_ALONG_MAX};
+use crate::limits::{BATCH_READS_AT_ONCE_MAX, OWNER_READ_AMPLIFICATION_MAX};
 
 /// Whether each key has a value.
 pub(super) type Presence = BTreeMap<Bytes, bool>;
@@ -33,7 +33,7 @@ pub(super) async fn fences(
 ) -> Result<Vec<Fence>, ReadError> {
     if let [first, _, .., last] = shards
         && let span = usize::from(last.0.abs_diff(first.0)) + 1
-        && span <= shards.len() * OWNERS_READ_ALONG_MAX
+        && span <= shards.len() * OWNER_READ_AMPLIFICATION_MAX
     {
         let range = KeyRange::new(keys::owner(first.0), KeyRange::single(&keys::owner(last.0)).end);
         let rows = RangeQuery::forward(range, span).read(snapshot).await?;

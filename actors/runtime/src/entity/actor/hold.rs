@@ -78,7 +78,7 @@ impl<E: Entity> Resident<E> {
             }
             Verdict::GivenUp => self.decider.restore(before),
             Verdict::Unknown => {
-                if !self.node.core.stop_waiting(guard.shard, Some(&guard.mark)).await {
+                if !self.node.core.fence_pending_groups(guard.shard, Some(&guard.mark)).await {
                     return;
                 }
                 // The stored state is now final, so reload it for the next message.

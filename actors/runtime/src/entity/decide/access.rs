@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use actors_core::access::READ_ALERTS;
-use actors_core::{AuditNote, Authority, Decision, Entity, Facts, Header, Rejection};
+use actors_core::{AuditDescription, Authority, Decision, Entity, Facts, Header, Rejection};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::error_code::ErrorCode;
 
@@ -41,7 +41,7 @@ impl<E: Entity> Decider<E> {
         &self,
         node: &NodeContext,
         header: &Header,
-        note: &AuditNote,
+        note: &AuditDescription,
     ) -> Result<(), Rejection> {
         self.check_access_to(node, header, note, Vec::new())
     }
@@ -51,7 +51,7 @@ impl<E: Entity> Decider<E> {
         &self,
         node: &NodeContext,
         header: &Header,
-        note: &AuditNote,
+        note: &AuditDescription,
         labels: Vec<String>,
     ) -> Result<(), Rejection> {
         let entity = self.entity();
@@ -67,7 +67,7 @@ impl<E: Entity> Decider<E> {
         &self,
         node: &NodeContext,
         header: &Header,
-        note: &AuditNote,
+        note: &AuditDescription,
     ) -> Result<(), Rejection> {
         let request = AccessRequest::of(header);
         let entity = self.entity();
@@ -78,7 +78,7 @@ impl<E: Entity> Decider<E> {
     /// Returns whether the caller may know that the entity exists, in which case a denial need not
     /// hide it.
     pub(super) fn may_know_entity_exists(&self, node: &NodeContext, header: &Header) -> bool {
-        self.check_access(node, header, &AuditNote::new(AuditAction::Read, "search")).is_ok()
+        self.check_access(node, header, &AuditDescription::new(AuditAction::Read, "search")).is_ok()
     }
 
     /// Returns whether a user's command would change or delete data that is withheld from that
@@ -165,7 +165,7 @@ impl<E: Entity> Decider<E> {
         &self,
         node: &NodeContext,
         header: &Header,
-        note: &AuditNote,
+        note: &AuditDescription,
     ) -> Result<Decided<E::Reply>, SubmitError> {
         let reason = "no policy allows this";
         self.build_denial(

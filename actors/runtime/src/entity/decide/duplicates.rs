@@ -1,6 +1,6 @@
 //! Duplicate commands: detects them by command id and returns the original reply (ONCE-1).
 
-use actors_core::{AuditNote, Context, Decision, Entity, Header};
+use actors_core::{AuditDescription, Context, Decision, Entity, Header};
 use schema_types::audit::{AuditAction, AuditOutcome};
 use schema_types::ids::MessageDigest;
 use schema_types::time::Timestamp;
@@ -56,7 +56,7 @@ impl<E: Entity> Decider<E> {
         command: E::Command,
         known: PriorExecution,
     ) -> Result<Decided<E::Reply>, SubmitError> {
-        let note = AuditNote::new(AuditAction::Execute, "repeat");
+        let note = AuditDescription::new(AuditAction::Execute, "repeat");
         if let Err(denied) = self.check_access(node, header, &note) {
             return self.build_denial(node, header, denied);
         }
@@ -105,7 +105,7 @@ impl<E: Entity> Decider<E> {
         };
         // A newer release may reject a command that was originally accepted. The reply is then
         // unavailable.
-        let decision = E::decide_in_form(&state, &context, command, node.core.barrier.form()).ok();
+        let decision = E::decide_in_format(&state, &context, command, node.core.barrier.form()).ok();
         let count = |events: &[E::Event]| u64::try_from(events.len()).unwrap_or(0);
         Ok(decision.map(|Decision { events, reply, .. }| (reply, sequence + count(&events))))
     }

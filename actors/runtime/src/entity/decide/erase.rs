@@ -1,6 +1,6 @@
 //! Preconditions for destroying an entity's encryption key (KEY-1).
 
-use actors_core::{AuditNote, Decision, Effect, Entity, Rejection};
+use actors_core::{AuditDescription, Decision, Effect, Entity, Rejection};
 use actors_store::RangeQuery;
 use actors_store::keys::{self, Family};
 use schema_types::error_code::ErrorCode;
@@ -20,7 +20,7 @@ impl<E: Entity> Decider<E> {
     pub(super) async fn check_erasable(
         &self,
         node: &NodeContext,
-        note: AuditNote,
+        note: AuditDescription,
     ) -> Result<Option<Rejection>, SubmitError> {
         // The entity's pending outbox messages must be delivered first, because no other copy of
         // them exists.

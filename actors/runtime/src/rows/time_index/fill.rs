@@ -2,7 +2,7 @@
 //! earlier release. Runs once, when the entity is read by time, and does not activate the entity.
 
 use actors_core::Entity;
-use actors_store::keys::{self, MomentPart};
+use actors_store::keys::{self, TimeIndexEntryKind};
 use actors_store::{
     CommitError, CommitRequest, KeyRange, Mutation, RangeQuery, ReadError, Snapshot, Version,
 };
@@ -51,7 +51,7 @@ enum BackfillStrategy {
 
 impl BackfillStrategy {
     async fn of(snapshot: &dyn Snapshot, entity: &EntityId) -> Result<Self, ReadError> {
-        let blocks = keys::moments(entity_ref(entity), MomentPart::Block);
+        let blocks = keys::moments(entity_ref(entity), TimeIndexEntryKind::Block);
         let page = snapshot.range(RangeQuery::forward(blocks, 1)).await?;
         Ok(if page.items.is_empty() {
             Self::Anew(JournalWatermark::default())
@@ -105,7 +105,7 @@ async fn try_fill<E: Entity>(
         let is_end = journal.is_empty();
         if is_end && next > 1 {
             let current = generation::current(&*snapshot).await?;
-            node.note_generation(current);
+            node.record_generation(current);
             made.push(block_row(entity, (Timestamp::MIN, 1), current));
         }
         next = journal.last().map_or(next, JournalRow::next_sequence);
@@ -128,7 +128,7 @@ async fn try_fill<E: Entity>(
 fn request(entity: &EntityId, read_version: Version, rows: &[Mutation]) -> CommitRequest {
     let entity = entity_ref(entity);
     let first = (Timestamp::MIN.unix_micros(), 1);
-    let read = [keys::moment(entity, MomentPart::Block, first), keys::journal(entity, 1)];
+    let read = [keys::moment(entity, TimeIndexEntryKind::Block, first), keys::journal(entity, 1)];
     CommitRequest {
         read_version,
         read_conflicts: read.iter().map(|key| KeyRange::single(key)).collect(),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors_core::Entity;
-use actors_store::keys::{self, MomentPart};
+use actors_store::keys::{self, TimeIndexEntryKind};
 use actors_store::{KeyRange, RangeQuery, Snapshot};
 use schema_types::ids::EntityId;
 use schema_types::time::Timestamp;
@@ -71,9 +71,9 @@ impl<E: Entity> TimeIndexCursor<E> {
     #[must_use]
     pub fn new(entity: EntityId, direction: Direction, from: Position, page: usize) -> Self {
         let page = page.clamp(1, PAGE_ITEMS_MAX);
-        let rows = keys::moments(entity_ref(&entity), MomentPart::Row);
+        let rows = keys::moments(entity_ref(&entity), TimeIndexEntryKind::Row);
         let place = (from.0.unix_micros(), from.1);
-        let key = keys::moment(entity_ref(&entity), MomentPart::Row, place);
+        let key = keys::moment(entity_ref(&entity), TimeIndexEntryKind::Row, place);
         let keys = match direction {
             Direction::Back => {
                 let end = KeyRange::single(&key).end;
@@ -227,9 +227,9 @@ impl<E: Entity> TimeIndexCursor<E> {
         snapshot: &dyn Snapshot,
         before: Timestamp,
     ) -> Result<Option<Position>, SubmitError> {
-        let blocks = keys::moments(entity_ref(&self.entity), MomentPart::Block);
+        let blocks = keys::moments(entity_ref(&self.entity), TimeIndexEntryKind::Block);
         let end =
-            keys::moment(entity_ref(&self.entity), MomentPart::Block, (before.unix_micros(), 0));
+            keys::moment(entity_ref(&self.entity), TimeIndexEntryKind::Block, (before.unix_micros(), 0));
         let range = KeyRange { begin: blocks.begin, end };
         first_position(snapshot, RangeQuery::backward(range, 1)).await
     }
@@ -240,9 +240,9 @@ impl<E: Entity> TimeIndexCursor<E> {
         snapshot: &dyn Snapshot,
         after: Timestamp,
     ) -> Result<Option<Position>, SubmitError> {
-        let blocks = keys::moments(entity_ref(&self.entity), MomentPart::Block);
+        let blocks = keys::moments(entity_ref(&self.entity), TimeIndexEntryKind::Block);
         let last = (after.unix_micros(), u64::MAX);
-        let begin = keys::moment(entity_ref(&self.entity), MomentPart::Block, last);
+        let begin = keys::moment(entity_ref(&self.entity), TimeIndexEntryKind::Block, last);
         first_position(snapshot, RangeQuery::forward(KeyRange { begin, end: blocks.end }, 1)).await
     }
 }
@@ -266,6 +266,6 @@ fn scan_key(direction: Direction, (at, sequence): Position) -> ScanKey {
 /// Parses the position from a time index key.
 pub(super) fn parse_position(key: &[u8]) -> Result<Position, SubmitError> {
     let damaged = |_| SubmitError::Damaged { place: "time index row".to_owned() };
-    let (at, sequence) = keys::parse_moment(key).map_err(damaged)?;
+    let (at, sequence) = keys::parse_time_index_key(key).map_err(damaged)?;
     Ok((Timestamp::from_unix_micros(at), sequence))
 }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actors_core::{AuditNote, Rejection};
+use actors_core::{AuditDescription, Rejection};
 use actors_runtime::{SubmitError, query};
 use node_gateway::corrected_items::{CorrectedItems, resend_rejection};
 use node_gateway::ids::derived_id;
@@ -91,7 +91,7 @@ pub(super) struct Items {
 
 /// Returns the rejection for a message whose item cannot be identified.
 pub(crate) fn conflict(reason: impl Into<String>) -> SubmitError {
-    let note = AuditNote::new(AuditAction::Update, "hl7-resources");
+    let note = AuditDescription::new(AuditAction::Update, "hl7-resources");
     SubmitError::Rejected(Rejection::invalid(ErrorCode::ItemConflict, reason, note))
 }
 

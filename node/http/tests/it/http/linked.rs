@@ -9,7 +9,7 @@ use axum::body::Body;
 use node_auth::Directory;
 use node_auth::directory::{Account, Rights};
 use node_gateway::config::IngestLimits;
-use node_gateway::webhook_target::HookRules;
+use node_gateway::webhook_target::WebhookAllowlist;
 use node_repository::resources::owner_in;
 use schema_env::Clock;
 use schema_env::fake::SeededRng;
@@ -251,7 +251,7 @@ async fn patient_device_is_associated_and_can_be_reassigned() {
 
 #[tokio::test]
 async fn subscription_belongs_to_its_creator_and_headers_are_write_only() {
-    let hooks = HookRules { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
+    let hooks = WebhookAllowlist { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
     let node = Node::with(IngestLimits { hooks, ..IngestLimits::default() }).await;
     let sent = json!({ "resourceType": "Subscription", "id": "s", "status": "requested",
         "reason": "results", "criteria": "Observation?code=1", "channel": { "type": "rest-hook",

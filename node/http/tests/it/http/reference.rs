@@ -13,9 +13,9 @@ use super::world::{Answer, Node, TREATS, vital};
 
 const ROUTES: &str = include_str!("../../../../api/src/v1.rs");
 /// The paths that only a cluster serves.
-const OF_A_CLUSTER: [&str; 3] = ["/api/v1/control", "/api/v1/policies", "/api/v1/tenants"];
+const CLUSTER_ONLY_PATHS: [&str; 3] = ["/api/v1/control", "/api/v1/policies", "/api/v1/tenants"];
 /// The routes of `node-lake`, which only a node with a lake has.
-const OF_A_LAKE: [(&str, Method); 3] = [
+const LAKE_ONLY_ROUTES: [(&str, Method); 3] = [
     ("/api/v1/sql", Method::Post),
     ("/api/v1/sql/tables", Method::Get),
     ("/api/v1/day", Method::Get),
@@ -33,7 +33,7 @@ fn reference_lists_exactly_the_routes_of_the_server() {
             }
         }
     }
-    served.extend(OF_A_LAKE);
+    served.extend(LAKE_ONLY_ROUTES);
     let told: BTreeSet<(&str, Method)> =
         operations().map(|operation| (operation.path, operation.method)).collect();
     assert!(served.len() > 50);
@@ -43,7 +43,7 @@ fn reference_lists_exactly_the_routes_of_the_server() {
 #[tokio::test]
 async fn node_without_a_lake_explains_how_to_enable_it() {
     let node = Node::new().await;
-    for (path, method) in OF_A_LAKE {
+    for (path, method) in LAKE_ONLY_ROUTES {
         let tested_operations = node.send(method.name(), path, TREATS, "{}").await;
         let refused = tested_operations.refused(501, "MED-NODE-014");
         assert!(refused.text.contains("[lake]"), "{}", refused.text);
@@ -111,8 +111,8 @@ fn address(one: &Operation, item: &str) -> String {
 fn tested_operations() -> impl Iterator<Item = &'static Operation> {
     operations().filter(|one| {
         let is_stream = matches!(one.answer, operation::Answer::Events(_));
-        let is_of_a_lake = OF_A_LAKE.iter().any(|(path, _)| *path == one.path);
-        let is_elsewhere = OF_A_CLUSTER.contains(&one.path) || is_of_a_lake;
+        let is_of_a_lake = LAKE_ONLY_ROUTES.iter().any(|(path, _)| *path == one.path);
+        let is_elsewhere = CLUSTER_ONLY_PATHS.contains(&one.path) || is_of_a_lake;
         one.method == Method::Get && !is_stream && !is_elsewhere
     })
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use node_gateway::config::IngestLimits;
-use node_gateway::webhook_target::{HookRules, HookTarget};
+use node_gateway::webhook_target::{WebhookAllowlist, WebhookTarget};
 use node_outbound::post::Dial;
 use node_outbound::subscriptions::run;
 use schema_env::net::{BoxedDuplex, NetFuture};
@@ -67,7 +67,7 @@ fn summary(body: &Value) -> (String, Vec<u64>) {
 struct Line(Arc<Receiver>);
 
 impl Dial for Line {
-    fn dial<'a>(&'a self, _target: &'a HookTarget) -> NetFuture<'a, BoxedDuplex> {
+    fn dial<'a>(&'a self, _target: &'a WebhookTarget) -> NetFuture<'a, BoxedDuplex> {
         let (ours, theirs) = tokio::io::duplex(64 * 1024);
         tokio::spawn(receive(Arc::clone(&self.0), theirs));
         Box::pin(async move { Ok(Box::new(ours) as BoxedDuplex) })
@@ -119,7 +119,7 @@ struct Fixture {
 
 impl Fixture {
     async fn new() -> Self {
-        let hooks = HookRules { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
+        let hooks = WebhookAllowlist { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
         let node = Node::with(IngestLimits { hooks, ..IngestLimits::default() }).await;
         let (receiver, stopping) = (Receiver::new(), watch::Sender::new(false));
         let serving = serve(&node, &receiver, &stopping);

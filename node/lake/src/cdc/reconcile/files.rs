@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow_array::RecordBatch;
 use node_repository::reconcile::Kind;
 
-use crate::cdc::Harvester;
+use crate::cdc::LakeWriter;
 use crate::delta::read_state;
 use crate::error::LakeError;
 use crate::files::Files;
@@ -65,7 +65,7 @@ impl Damage {
 }
 
 /// Reads every file of the lake and returns those that are missing or corrupt.
-pub(super) async fn find_corrupt_files(reader: &Harvester) -> Result<Vec<Damage>, LakeError> {
+pub(super) async fn find_corrupt_files(reader: &LakeWriter) -> Result<Vec<Damage>, LakeError> {
     let mut found = Vec::new();
     for table in reader.on_lake(|lake| Ok(TableFiles::of(lake))).await? {
         let table = Arc::new(table);

@@ -8,7 +8,7 @@ use actors_runtime::scan::Journals;
 use node_gateway::renewed_snapshot::RenewedSnapshot;
 use schema_types::ids::EntityId;
 
-use crate::cdc::Harvester;
+use crate::cdc::LakeWriter;
 use crate::cdc::batch::{EntityChanges, log_ends};
 use crate::cdc::patient::Changes;
 use crate::error::LakeError;
@@ -30,7 +30,7 @@ pub(super) struct Owners {
 
 impl Owners {
     /// Lists the entities of the partitions from `first` on.
-    pub(super) async fn list(reader: &Harvester, first: u16) -> Result<Self, LakeError> {
+    pub(super) async fn list(reader: &LakeWriter, first: u16) -> Result<Self, LakeError> {
         let snapshot = RenewedSnapshot::begin(&reader.gateway.runtime).await?;
         let position = log_ends(&snapshot).await?;
         let mut entities: BTreeMap<u16, BTreeMap<EntityId, u64>> = BTreeMap::new();
@@ -80,7 +80,7 @@ impl Owners {
     /// made.
     pub(super) async fn follow(
         &mut self,
-        reader: &Harvester,
+        reader: &LakeWriter,
     ) -> Result<(EntityChanges, bool), LakeError> {
         let snapshot = RenewedSnapshot::begin(&reader.gateway.runtime).await?;
         let ends = match self.target.take() {

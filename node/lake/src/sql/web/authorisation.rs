@@ -23,7 +23,7 @@ use crate::tables::{ACCESSES, PEOPLE};
 const DESK: &str = "query";
 /// The policy resource of the role `researcher`: aggregates of de-identified data, and no live
 /// queries.
-const RESEARCH_DESK: &str = "research";
+const RESEARCH_POLICY_RESOURCE: &str = "research";
 /// The policy resource that grants access to the audit log.
 const AUDIT_DESK: &str = "audit";
 
@@ -47,7 +47,7 @@ impl LakeApiState {
     /// Returns the policy resource, `query` or `research`, that granted the caller access in
     /// [`LakeApiState::check`].
     pub(crate) fn granted_to(&self, caller: &Caller) -> EntityId {
-        self.gateway.facility(if self.may_read(caller, DESK) { DESK } else { RESEARCH_DESK })
+        self.gateway.facility(if self.may_read(caller, DESK) { DESK } else { RESEARCH_POLICY_RESOURCE })
     }
 
     /// Returns the entity under which queries are audited.
@@ -73,7 +73,7 @@ impl LakeApiState {
             return Err(ApiError::new(ErrorCode::PurposeRefused, reason));
         }
         if self.may_read(caller, DESK)
-            || needs_no_identity(caller) && self.may_read(caller, RESEARCH_DESK)
+            || needs_no_identity(caller) && self.may_read(caller, RESEARCH_POLICY_RESOURCE)
         {
             return Ok(());
         }

@@ -177,7 +177,7 @@ fn directory(folder: &Path) -> Directory {
         practitioner: String::new(),
         rights: Rights::default(),
     }
-    .with_new_codes(&RealRng);
+    .with_new_totp_secret(&RealRng);
     for caller in CALLERS.iter().filter(|caller| caller.credentials == Credentials::Account) {
         let (roles, facilities) = (owned(caller.roles), owned(caller.facilities));
         let rights =

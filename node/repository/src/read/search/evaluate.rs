@@ -30,7 +30,7 @@ impl SearchLoader<'_> {
                 let is_within = condition.holds(&found.indexed, &mut |_, _| false);
                 is_within || Box::pin(self.chain_holds(target, found)).await?
             }
-            Condition::Has(target) => Box::pin(self.has_holds(target, found)).await?,
+            Condition::Has(target) => Box::pin(self.matches_reverse_chain(target, found)).await?,
             Condition::All(all) => {
                 for one in all {
                     if !Box::pin(self.holds(one, found)).await? {
@@ -71,7 +71,7 @@ impl SearchLoader<'_> {
     }
 
     /// Evaluates `_has`: returns whether some resource refers to `found` and meets the condition.
-    async fn has_holds(&self, target: &Target, found: &Arc<FoundMatch>) -> Result<bool, ApiError> {
+    async fn matches_reverse_chain(&self, target: &Target, found: &Arc<FoundMatch>) -> Result<bool, ApiError> {
         let refers = Criterion {
             parameter: target.reference,
             modifier: Modifier::None,

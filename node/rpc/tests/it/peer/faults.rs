@@ -10,11 +10,11 @@ use node_rpc::peer::{
 
 use super::lines::Line;
 use super::world::{
-    Authority, LONG, Node, SWOLLEN_BYTES, config, connect, introduce, pair, soon, until,
+    Authority, LONG, Node, LARGE_RESPONSE_BYTES, config, connect, introduce, pair, soon, until,
 };
 
 /// Starts two nodes that can only reach each other through a proxy.
-async fn pair_with_line() -> (Node, Node, Line) {
+async fn pair_with_proxy() -> (Node, Node, Line) {
     pair_with_line_and(|_config| ()).await
 }
 
@@ -36,7 +36,7 @@ async fn pair_with_line_and(change: fn(&mut PeerConfig)) -> (Node, Node, Line) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_dropped_connection_gives_unknown_outcomes_and_is_redialled() {
-    let (one, two, line) = pair_with_line().await;
+    let (one, two, line) = pair_with_proxy().await;
     let mut expected = 0;
     for round in 1..=3 {
         let calls: Vec<_> = (0..10).map(|_| one.network.call(two.id, b"wait", LONG)).collect();
@@ -64,7 +64,7 @@ async fn a_dropped_connection_gives_unknown_outcomes_and_is_redialled() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn both_sides_detect_a_silent_connection_as_dead() {
-    let (one, two, line) = pair_with_line().await;
+    let (one, two, line) = pair_with_proxy().await;
     let call = one.network.call(two.id, b"wait", LONG);
     line.clog();
     let error = soon(call).await.unwrap_err();
@@ -79,7 +79,7 @@ async fn both_sides_detect_a_silent_connection_as_dead() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replies_to_a_peer_that_does_not_read_are_bounded_lim_1() {
     let (one, two, line) = pair_with_line_and(|config| {
-        let bytes_max = u32::try_from(SWOLLEN_BYTES).unwrap();
+        let bytes_max = u32::try_from(LARGE_RESPONSE_BYTES).unwrap();
         config.limits.message_bytes_max = bytes_max;
         config.limits.reply_bytes_waiting_max = bytes_max + 1;
         config.times.dead_after_ms = 60_000;
@@ -94,7 +94,7 @@ async fn replies_to_a_peer_that_does_not_read_are_bounded_lim_1() {
     let (answers, refused): (Vec<_>, Vec<_>) =
         soon(join_all(calls)).await.into_iter().partition(Result::is_ok);
     assert_eq!(refused, [Err(PeerError::ReplyRefused)]);
-    assert!(answers[0].as_ref().unwrap() == &vec![7; SWOLLEN_BYTES]);
+    assert!(answers[0].as_ref().unwrap() == &vec![7; LARGE_RESPONSE_BYTES]);
     assert_eq!(soon(one.network.call(two.id, b"hello", LONG)).await, Ok(b"hello".to_vec()));
 }
 

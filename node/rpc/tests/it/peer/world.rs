@@ -20,7 +20,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const LONG: Duration = Duration::from_secs(20);
 
 /// The size of a response too large for any socket buffer.
-pub(crate) const SWOLLEN_BYTES: usize = 24 << 20;
+pub(crate) const LARGE_RESPONSE_BYTES: usize = 24 << 20;
 
 /// A certificate authority.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
@@ -107,7 +107,7 @@ impl PeerHandler for Echo {
             "grow" => async { Ok(vec![0; 5 << 20]) }.boxed(),
             "swell" => async move {
                 gate.acquire().await.unwrap().forget();
-                Ok(vec![7; SWOLLEN_BYTES])
+                Ok(vec![7; LARGE_RESPONSE_BYTES])
             }
             .boxed(),
             "never" => std::future::pending().boxed(),

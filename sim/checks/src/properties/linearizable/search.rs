@@ -210,7 +210,7 @@ mod tests {
     }
 
     /// Checks by brute force, trying every order that respects real time.
-    fn is_right_by_trial(state: Register, calls: &[Timed<Ask>]) -> bool {
+    fn is_linearizable_brute_force(state: Register, calls: &[Timed<Ask>]) -> bool {
         if calls.iter().all(|call| call.returned_at.is_none()) {
             return true;
         }
@@ -219,7 +219,7 @@ mod tests {
             let mut rest = calls.to_vec();
             let call = rest.remove(next);
             first_return.is_none_or(|at| call.invoked_at <= at)
-                && state.step(&call.call).is_some_and(|state| is_right_by_trial(state, &rest))
+                && state.step(&call.call).is_some_and(|state| is_linearizable_brute_force(state, &rest))
         })
     }
 
@@ -244,7 +244,7 @@ mod tests {
         ];
         for (name, calls, expected) in cases {
             assert_eq!(is_right(&calls), expected, "{name}");
-            assert_eq!(is_right_by_trial(Register(0), &calls), expected, "{name}");
+            assert_eq!(is_linearizable_brute_force(Register(0), &calls), expected, "{name}");
         }
     }
 
@@ -273,7 +273,7 @@ mod tests {
                     timed(call, at, (fate > 0 || is_read).then_some(at + lasts))
                 })
                 .collect();
-            prop_assert_eq!(is_right(&calls), is_right_by_trial(Register(0), &calls));
+            prop_assert_eq!(is_right(&calls), is_linearizable_brute_force(Register(0), &calls));
         }
     }
 }

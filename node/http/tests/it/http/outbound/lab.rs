@@ -11,7 +11,7 @@ use node_auth::Directory;
 use node_gateway::config::IngestLimits;
 use node_gateway::context::Caller;
 use node_gateway::receiver::{Receiver, ReceiverFilter};
-use node_gateway::webhook_target::HookTarget;
+use node_gateway::webhook_target::WebhookTarget;
 use node_hl7::message as hl7;
 use node_hl7::message::Disposition;
 use node_outbound::post::Dial;
@@ -68,7 +68,7 @@ impl Lab {
 struct Lines(Arc<Lab>);
 
 impl Dial for Lines {
-    fn dial<'a>(&'a self, _target: &'a HookTarget) -> NetFuture<'a, BoxedDuplex> {
+    fn dial<'a>(&'a self, _target: &'a WebhookTarget) -> NetFuture<'a, BoxedDuplex> {
         Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
     }
 

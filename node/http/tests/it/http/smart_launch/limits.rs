@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use node_gateway::webhook_target::HookTarget;
+use node_gateway::webhook_target::WebhookTarget;
 use node_outbound::post::Dial;
 use node_outbound::subscriptions::run;
 use schema_env::net::{BoxedDuplex, NetFuture};
@@ -126,7 +126,7 @@ async fn the_error_names_the_lifetime_of_an_assertion() {
 struct NoNetwork;
 
 impl Dial for NoNetwork {
-    fn dial<'a>(&'a self, _target: &'a HookTarget) -> NetFuture<'a, BoxedDuplex> {
+    fn dial<'a>(&'a self, _target: &'a WebhookTarget) -> NetFuture<'a, BoxedDuplex> {
         Box::pin(std::future::pending())
     }
 }
