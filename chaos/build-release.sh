@@ -6,6 +6,8 @@ if (($# != 2)); then
   echo "usage: build-release.sh COMMIT FILE" >&2
   exit 2
 fi
+# Released code is not linted again.
+unset RUSTC_WORKSPACE_WRAPPER
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
 git -C "$(dirname "${BASH_SOURCE[0]}")/.." archive "$1" | tar -x -C "$work"

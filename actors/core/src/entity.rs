@@ -181,7 +181,10 @@ pub trait Entity: Sized + Send + Sync + 'static {
     /// # Errors
     /// Returns a [`Rejection`] if that version cannot express the command, which must then wait
     /// until the upgrade completes.
-    fn convert_to_format(_command: &mut Self::Command, _form: RecordFormat) -> Result<(), Rejection> {
+    fn convert_to_format(
+        _command: &mut Self::Command,
+        _form: RecordFormat,
+    ) -> Result<(), Rejection> {
         Ok(())
     }
 

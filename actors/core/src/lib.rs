@@ -21,7 +21,9 @@ pub use effect::{
     CORRECT, ERASE, Effect, IndexEntry, LoadCount, NameKind, Notice, RECORD_CONSENT, ResourceBody,
 };
 pub use encounter::{FoldedEncounter, fold_encounter};
-pub use entity::{AuditDescription, ConsentChange, Context, Decision, DecodeError, Entity, Rejection};
+pub use entity::{
+    AuditDescription, ConsentChange, Context, Decision, DecodeError, Entity, Rejection,
+};
 pub use envelope::{Envelope, Header};
 pub use record_format::RecordFormat;
 pub use search_index::{SearchEntryValue, SearchIndexEntry, search_parameter_id};

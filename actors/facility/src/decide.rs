@@ -5,7 +5,9 @@ mod encounters;
 mod reads;
 
 use actors_core::resource::{self, WriteLimits};
-use actors_core::{AuditDescription, Context, Decision, Effect, IndexEntry, RecordFormat, Rejection};
+use actors_core::{
+    AuditDescription, Context, Decision, Effect, IndexEntry, RecordFormat, Rejection,
+};
 use schema_types::facility::FacilityNotice;
 
 use crate::Facility;

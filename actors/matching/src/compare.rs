@@ -8,7 +8,7 @@ use crate::names::{compare_family, compare_given};
 use crate::numbers;
 use crate::verdict::{Rule, Thresholds, Verdict, probability_permille};
 use crate::weights::{
-    NAME_VARIANT_OF_SIBLING, NAME_OF_SIBLING, NUMBER_OF_RELATIVE, NonMatchHypothesis, Surprisal,
+    NAME_OF_SIBLING, NAME_VARIANT_OF_SIBLING, NUMBER_OF_RELATIVE, NonMatchHypothesis, Surprisal,
 };
 
 /// The surprisal (negative log probability) of a change of address between two records, in

@@ -241,7 +241,9 @@ pub(crate) fn audit_note(command: &Command) -> AuditDescription {
         Command::ApplyAdt(report) => AuditDescription::new(Update, report.operation.clone()),
         Command::Merge { .. } => AuditDescription::new(Execute, "merge"),
         Command::Unmerge { .. } => AuditDescription::new(Execute, "unmerge"),
-        Command::RecordObservations(report) => AuditDescription::new(Create, report.operation.clone()),
+        Command::RecordObservations(report) => {
+            AuditDescription::new(Create, report.operation.clone())
+        }
         Command::StoreResources { operation, writes } => {
             let modes = writes.iter().map(|write| write.mode);
             AuditDescription::new(audit_action(modes), operation.clone())
@@ -255,8 +257,12 @@ pub(crate) fn audit_note(command: &Command) -> AuditDescription {
         Command::ListCalls { .. } => AuditDescription::new(Execute, "alert-call-list"),
         Command::NoteCall { .. } => AuditDescription::new(Execute, "alert-told"),
         Command::Notice(notice) => AuditDescription::new(Execute, notice_label(notice)),
-        Command::Timer(Timer::EscalateAlert { .. }) => AuditDescription::new(Execute, "timer-alert"),
-        Command::Timer(Timer::LookForResults { .. }) => AuditDescription::new(Execute, "timer-monitoring"),
+        Command::Timer(Timer::EscalateAlert { .. }) => {
+            AuditDescription::new(Execute, "timer-alert")
+        }
+        Command::Timer(Timer::LookForResults { .. }) => {
+            AuditDescription::new(Execute, "timer-monitoring")
+        }
         Command::Read(read) => AuditDescription::new(Read, reads::operation(read)),
         Command::Correct(command) => {
             AuditDescription::new(Execute, crate::corrections::operation(command.correction.kind))

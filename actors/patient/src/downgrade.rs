@@ -12,7 +12,10 @@ use crate::resource_write::ResourceWrite;
 ///
 /// # Errors
 /// Returns a description of the feature that the version cannot express.
-pub(crate) fn convert_to_format(command: &mut Command, form: RecordFormat) -> Result<(), &'static str> {
+pub(crate) fn convert_to_format(
+    command: &mut Command,
+    form: RecordFormat,
+) -> Result<(), &'static str> {
     if let Command::ReportWithResources { report, .. } = command {
         convert_to_format(report, form)?;
     }

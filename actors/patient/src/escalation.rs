@@ -11,7 +11,9 @@ use schema_types::patient::{
 use schema_types::score::ScoreModel;
 use schema_types::time::{MICROS_PER_MINUTE, Timestamp};
 
-use crate::limits::{CALLS_MAX, ESCALATIONS_MAX, WARNING_DELAY_FACTOR, WORSE_POINTS, escalation_micros};
+use crate::limits::{
+    CALLS_MAX, ESCALATIONS_MAX, WARNING_DELAY_FACTOR, WORSE_POINTS, escalation_micros,
+};
 
 /// The next action for an unacknowledged alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -53,7 +53,9 @@ fn time_index_keys_sort_by_time_then_sequence() {
             assert!(moments(who, part).contains(&moment(who, part, pair[0])));
         }
     }
-    assert!(!moments(who, TimeIndexEntryKind::Row).intersects(&moments(who, TimeIndexEntryKind::Block)));
+    assert!(
+        !moments(who, TimeIndexEntryKind::Row).intersects(&moments(who, TimeIndexEntryKind::Block))
+    );
 }
 
 #[test]

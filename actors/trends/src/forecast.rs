@@ -41,7 +41,9 @@ pub enum Method {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ForecastError {
     /// The series has too few values.
-    #[error("a forecast needs at least {NON_MISSING_VALUES_MIN} values, but the series has {known}")]
+    #[error(
+        "a forecast needs at least {NON_MISSING_VALUES_MIN} values, but the series has {known}"
+    )]
     TooShort {
         /// The number of non-missing values.
         known: usize,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use node_gateway::context::Gateway;
 use node_gateway::error::ApiError;
-use node_lake::cdc::{LakeWriter, LakeLayout, LakeRefresher, Reconciler, refresh_channel};
+use node_lake::cdc::{LakeLayout, LakeRefresher, LakeWriter, Reconciler, refresh_channel};
 use node_lake::copy::Copier;
 use node_lake::error::LakeError;
 use node_lake::files::Files;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use actors_store::{Snapshot, Store};
 use node_store_sealed::{
-    Copies, FileRoot, KeyringLocation, OfflineInspection, RootError, RootKey, SealError,
-    SealedStore, SealingEnvironment, EncryptionState, condition, mark_as_plaintext,
+    Copies, EncryptionState, FileRoot, KeyringLocation, OfflineInspection, RootError, RootKey,
+    SealError, SealedStore, SealingEnvironment, condition, mark_as_plaintext,
 };
 use schema_env::{Disk, DiskError, OpenMode, Rng};
 use tokio::sync::watch;

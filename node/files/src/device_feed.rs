@@ -122,7 +122,8 @@ pub async fn ingest_batch(
         observations(gateway, &device, &list[..], is_named, message.part, &summary)?;
     if message.device_time.is_none()
         && received.delay != Delay::None
-        && Box::pin(is_undated_duplicate(gateway, &device, digest, is_named, received.delay)).await?
+        && Box::pin(is_undated_duplicate(gateway, &device, digest, is_named, received.delay))
+            .await?
     {
         return Ok(IngestedMessage { is_repeat: true, observations: Vec::new(), recorded: None });
     }

@@ -85,7 +85,12 @@ pub fn find_anomalies(day: &Day, before: &[Day]) -> Vec<DetectedAnomaly> {
     };
     let outside = usual_ward(before).and_then(|home| {
         let count = |day: &Day| day.outside(&home).count;
-        evaluate(AccessAnomalyKind::Elsewhere(home.clone()), day.outside(&home), ELSEWHERE_MIN, &count)
+        evaluate(
+            AccessAnomalyKind::Elsewhere(home.clone()),
+            day.outside(&home),
+            ELSEWHERE_MIN,
+            &count,
+        )
     });
     let charts =
         evaluate(AccessAnomalyKind::Charts, day.charts(), KNOWN.charts, &|day| day.charts().count);
@@ -198,7 +203,11 @@ mod tests {
         check(&usual(), &before, &[]);
         let outside = day(&[(10, "N/SURG1", "HOPERAT", 9), (41, "N/MED1", "HOPERAT", 11)], 0);
         let surgery = || AccessAnomalyKind::Elsewhere("N/SURG1".to_owned());
-        check(&outside, &before, &[(surgery(), 41, Some(3)), (AccessAnomalyKind::Charts, 51, Some(15))]);
+        check(
+            &outside,
+            &before,
+            &[(surgery(), 41, Some(3)), (AccessAnomalyKind::Charts, 51, Some(15))],
+        );
         let denied = day(&[], 14);
         check(&denied, &before, &[(AccessAnomalyKind::Denied, 14, Some(0))]);
         let research = day(&[(6, "N/SURG1", "HRESCH", 10)], 0);

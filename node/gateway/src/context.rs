@@ -187,7 +187,8 @@ impl Gateway {
     /// directory per type.
     #[must_use]
     pub fn directories(&self, resource_type: &str) -> Vec<EntityId> {
-        let parts = if PARTITIONED_TYPES.contains(&resource_type) { DIRECTORY_PARTITIONS } else { 0 };
+        let parts =
+            if PARTITIONED_TYPES.contains(&resource_type) { DIRECTORY_PARTITIONS } else { 0 };
         let part = |part| self.facility(&format!("directory.{resource_type}.{part}"));
         [self.directory(resource_type)].into_iter().chain((0..parts).map(part)).collect()
     }

@@ -33,7 +33,8 @@ pub async fn check_not_moved(
 
 /// Returns the error for a message about an item that a correction has removed.
 pub fn resend_rejection(correction: &Correction) -> SubmitError {
-    let (reason, note) = (resend_reason(correction), AuditDescription::new(AuditAction::Update, "resend"));
+    let (reason, note) =
+        (resend_reason(correction), AuditDescription::new(AuditAction::Update, "resend"));
     SubmitError::Rejected(Rejection::invalid(ErrorCode::CorrectionRefused, reason, note))
 }
 

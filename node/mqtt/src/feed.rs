@@ -357,7 +357,8 @@ impl Feed {
         // The topic's length prefix and the packet ID take two bytes each. A QoS 0 message has no
         // packet ID.
         let numbers = if publish.qos == QoS::AtMostOnce { 2 } else { 4 };
-        let is_cut = numbers + publish.topic.len() + publish.payload.len() == TRUNCATED_PACKET_BYTES;
+        let is_cut =
+            numbers + publish.topic.len() + publish.payload.len() == TRUNCATED_PACKET_BYTES;
         Message { device, payload: publish.payload.clone(), topic, at, delay, is_cut }
     }
 }

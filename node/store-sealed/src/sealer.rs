@@ -20,7 +20,9 @@ use aws_lc_rs::aead::{Aad, LessSafeKey, NONCE_LEN, Nonce};
 use schema_types::ids::{EntityId, EntityKind, TenantId};
 use sha2::{Digest, Sha256};
 
-use crate::blinding::{KeyBlinder, KeyOwner, BlindedStringCache, ParsedKey, StoredKey, UnknownLayout};
+use crate::blinding::{
+    BlindedStringCache, KeyBlinder, KeyOwner, ParsedKey, StoredKey, UnknownLayout,
+};
 use crate::keys::{GenerationNumber, Keys, KeysToDestroy, LastKeyChange};
 use crate::nonces::Nonces;
 use crate::secret::Secret;

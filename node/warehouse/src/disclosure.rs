@@ -32,7 +32,8 @@ use crate::protected::ProtectedTable;
 
 pub(crate) use self::keys::Patients;
 
-/// Functions, in addition to `COUNTS` and `STATISTICS_FUNCTIONS`, whose result contains no value from another row.
+/// Functions, in addition to `COUNTS` and `STATISTICS_FUNCTIONS`, whose result contains no value
+/// from another row.
 const HARMLESS: &[&str] = &[
     "bool_and",
     "bool_or",
@@ -226,7 +227,8 @@ impl Tracer {
             match value.clone().unalias() {
                 _ if is_statistic(value, window.input.schema()) => {}
                 Expr::WindowFunction(mut call)
-                    if VALUE_WINDOW_FUNCTIONS.contains(&call.fun.name()) && call.params.null_treatment.is_none() =>
+                    if VALUE_WINDOW_FUNCTIONS.contains(&call.fun.name())
+                        && call.params.null_treatment.is_none() =>
                 {
                     // These functions return a value from another row. Apply the same function to
                     // the hidden key column to find that row's patient.

@@ -41,7 +41,8 @@ pub async fn serve(
     tls: Option<TlsAcceptor>,
     node_url: &str,
 ) -> io::Result<()> {
-    let (node, room) = (Arc::new(Node::new(node_url)), Arc::new(Semaphore::new(POSTGRES_CONNECTIONS_MAX)));
+    let (node, room) =
+        (Arc::new(Node::new(node_url)), Arc::new(Semaphore::new(POSTGRES_CONNECTIONS_MAX)));
     loop {
         let turn = Arc::clone(&room).acquire_owned().await.map_err(io::Error::other)?;
         let (socket, _) = listener.accept().await?;

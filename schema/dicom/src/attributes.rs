@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::charset::Charsets;
 use crate::elements::{Element, Elements, Encoding};
-use crate::limits::{ATTRIBUTES_BYTES_MAX, KEPT_DEPTH_MAX, INDEXED_ITEMS_MAX, VALUE_BYTES_MAX};
+use crate::limits::{ATTRIBUTES_BYTES_MAX, INDEXED_ITEMS_MAX, KEPT_DEPTH_MAX, VALUE_BYTES_MAX};
 
 /// The value of an attribute.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ mod recorder;
 mod span;
 
 pub use context::{HEADER_BYTES, SpanContext};
-pub use recorder::{QUEUE_SPANS_MAX, TraceCounts, TracerConfig, Tracer};
+pub use recorder::{QUEUE_SPANS_MAX, TraceCounts, Tracer, TracerConfig};
 pub use span::{
     Carried, FinishedSpan, Instrumented, LABELS_MAX, Label, LabelValue, Operation, Outcome, Role,
     Span, child,

@@ -4,7 +4,7 @@ mod searches;
 mod structures;
 
 pub use searches::{
-    SearchKind, SearchParameter, SearchComponent, compartment, has_compartment, search_parameter,
+    SearchComponent, SearchKind, SearchParameter, compartment, has_compartment, search_parameter,
     search_parameters,
 };
 pub use structures::{

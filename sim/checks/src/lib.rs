@@ -24,9 +24,10 @@ mod testing;
 pub use commits::{CommitEntry, CommitLog, CommitWrites, RecordingStore, WorldClock};
 pub use durable::{AuditLog, Durable, read_durable};
 pub use evidence::{
-    AccessDenialReason, AlertSubscription, AliveNode, AuditEvidence, AuditFeedEvidence, BarredAccess,
-    Bounds, CensusResponse, ClusterSample, CollectedText, DeliveredAlertChange, DeviceReading,
-    Evidence, Gauge, InjectedFault, NodeSample, RaftSample, ReceivedAlert, ShardView,
+    AccessDenialReason, AlertSubscription, AliveNode, AuditEvidence, AuditFeedEvidence,
+    BarredAccess, Bounds, CensusResponse, ClusterSample, CollectedText, DeliveredAlertChange,
+    DeviceReading, Evidence, Gauge, InjectedFault, NodeSample, RaftSample, ReceivedAlert,
+    ShardView,
 };
 pub use findings::{Figure, Findings, Unchecked, Violation};
 pub use history::{

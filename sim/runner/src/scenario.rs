@@ -17,7 +17,7 @@ use sim_checks::Evidence;
 use sim_world::HostContext;
 use sim_world::fault::{CLASSES, PlannedFault};
 
-use crate::hooks::{HookNote, HookConfig};
+use crate::hooks::{HookConfig, HookNote};
 use crate::hospital::SharedLedger;
 use crate::plan::{PlanOverrides, RunPlan};
 use crate::protocol_clients::{HttpRequest, MllpConnection, http};

@@ -2,7 +2,9 @@
 
 use actors_core::{Effect, Entity, IndexEntry};
 use actors_facility::command::{Read, Reply, ResourceFacts, ResourceWrite, WriteMode};
-use actors_facility::limits::{ADT_EVENTS_PER_ENCOUNTER_MAX, SERIES_POINTS_MAX, WRITES_PER_COMMAND_MAX};
+use actors_facility::limits::{
+    ADT_EVENTS_PER_ENCOUNTER_MAX, SERIES_POINTS_MAX, WRITES_PER_COMMAND_MAX,
+};
 use actors_facility::{Command, Facility};
 use schema_types::audit::AuditAction;
 use schema_types::clinical::{MovementKind, ResourceKey};

@@ -104,8 +104,9 @@ impl Found {
         let pairs = self.pairs(least);
         let link = |&(a, b): &(usize, usize)| Link { a, b, score: self.candidates[&(a, b)].score };
         let links: Vec<Link> = pairs.iter().map(link).collect();
-        let forbids =
-            |a: usize, b: usize| compare(&self.features[a], &self.features[b]).is_definite_non_match();
+        let forbids = |a: usize, b: usize| {
+            compare(&self.features[a], &self.features[b]).is_definite_non_match()
+        };
         pairs.into_iter().chain(pairs_of(groups(records, &links, forbids))).collect()
     }
 }

@@ -129,7 +129,11 @@ pub(super) fn record_access_marks(
 
 /// Updates the `AccessMarks` of an unchanged resource, because an earlier release may have derived
 /// different ones from the same content. A restricting label is never removed.
-fn refresh_access_marks(draft: &mut PendingDecision<'_>, key: &ResourceKey, mut marks: AccessMarks) {
+fn refresh_access_marks(
+    draft: &mut PendingDecision<'_>,
+    key: &ResourceKey,
+    mut marks: AccessMarks,
+) {
     if draft.resource(key).is_none_or(|meta| meta.deleted) {
         return;
     }

@@ -10,7 +10,9 @@ mod idempotency_filter;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use actors_core::{AuditDescription, ConsentChange, Context, Decision, Effect, Entity, Envelope, Header};
+use actors_core::{
+    AuditDescription, ConsentChange, Context, Decision, Effect, Entity, Envelope, Header,
+};
 use actors_store::{Mutation, keys};
 use bytes::Bytes;
 use idempotency_filter::IdempotencyFilter;

@@ -18,8 +18,8 @@ use crate::entity::actor::{EntityMessage, SnapshotPermits};
 use crate::entity::registry::{Cursor, PARTS, Removal, Slot};
 use crate::entity::residents::{Entities, HostedEntity};
 use crate::limits::{
-    PASSIVATION_EVENTS_MAX, PASSIVATION_PAUSE_MS, PASSIVATION_QUEUE_MAX, PASSIVATION_INTERVAL_MS,
-    PASSIVATIONS_AT_ONCE_MAX, SWEEP_SLOTS_MAX, SWEEP_ITERATIONS,
+    PASSIVATION_EVENTS_MAX, PASSIVATION_INTERVAL_MS, PASSIVATION_PAUSE_MS, PASSIVATION_QUEUE_MAX,
+    PASSIVATIONS_AT_ONCE_MAX, SWEEP_ITERATIONS, SWEEP_SLOTS_MAX,
 };
 
 struct Passivator<E: HostedEntity> {

@@ -11,7 +11,7 @@ use schema_types::time::Timestamp;
 use schema_wire::journal::{JournalRecord, SnapshotRecord};
 
 use crate::error::SubmitError;
-use crate::limits::{PAGE_ITEMS_MAX, DUPLICATE_REPLAY_EVENTS_MAX};
+use crate::limits::{DUPLICATE_REPLAY_EVENTS_MAX, PAGE_ITEMS_MAX};
 use crate::rows::blob;
 use crate::rows::entity_ref;
 use crate::rows::merge::MergeSearch;

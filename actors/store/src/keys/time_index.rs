@@ -33,7 +33,11 @@ fn part_of(entity: EntityRef<'_>, part: TimeIndexEntryKind) -> TupleWriter {
 
 /// Returns the key of a time index entry. `sequence` identifies a journal row.
 #[must_use]
-pub fn moment(entity: EntityRef<'_>, part: TimeIndexEntryKind, (at, sequence): (i64, u64)) -> Bytes {
+pub fn moment(
+    entity: EntityRef<'_>,
+    part: TimeIndexEntryKind,
+    (at, sequence): (i64, u64),
+) -> Bytes {
     part_of(entity, part).signed(at).unsigned(sequence).finish()
 }
 

@@ -5,7 +5,8 @@ use actors_trends::alarms::{AlarmError, CheckedStep, Method, Settings};
 use actors_trends::{Series, Step};
 
 use crate::vectors::{
-    FLEXIBLE, FLEXIBLE_EXPECTED, FARRINGTON_THRESHOLDS, RARE, RARE_FLEXIBLE, RARE_FARRINGTON_THRESHOLDS, WEEKS,
+    FARRINGTON_THRESHOLDS, FLEXIBLE, FLEXIBLE_EXPECTED, RARE, RARE_FARRINGTON_THRESHOLDS,
+    RARE_FLEXIBLE, WEEKS,
 };
 use crate::{Chance, date, days};
 

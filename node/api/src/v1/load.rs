@@ -167,7 +167,11 @@ mod tests {
 
     fn told(over_ms: u64, shards: &[(u16, u64, u64)]) -> NodeReport {
         let shards = shards.iter().map(|(shard, changes, accesses)| {
-            let pace = ShardActivity { changes: *changes, accesses: *accesses, ..ShardActivity::default() };
+            let pace = ShardActivity {
+                changes: *changes,
+                accesses: *accesses,
+                ..ShardActivity::default()
+            };
             (*shard, pace)
         });
         let pace = Pace { over_ms, shards: shards.collect(), ..Pace::default() };

@@ -93,7 +93,9 @@ impl StepRequest {
 
     fn is_near(&self, at: Option<&str>) -> bool {
         let at = at.and_then(|at| node_gateway::json::parse_time("at", at).ok());
-        at.is_some_and(|at| (self.at.unix_micros() - at.unix_micros()).abs() <= AUDIT_MATCH_WINDOW_MICROS)
+        at.is_some_and(|at| {
+            (self.at.unix_micros() - at.unix_micros()).abs() <= AUDIT_MATCH_WINDOW_MICROS
+        })
     }
 }
 

@@ -11,7 +11,7 @@ use actors_store::Snapshot;
 use axum::extract::State;
 use axum::response::Response;
 use node_gateway::access_anomalies::{
-    DetectedAnomaly, AccessAnomalyKind, east, find_anomalies, may_be_anomalous,
+    AccessAnomalyKind, DetectedAnomaly, east, find_anomalies, may_be_anomalous,
 };
 use node_gateway::context::Gateway;
 use node_gateway::error::ApiError;

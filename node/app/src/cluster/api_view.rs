@@ -137,7 +137,11 @@ fn without_nulls(mut value: Value) -> Value {
 }
 
 /// Returns the recent events of one shard, oldest first.
-pub(super) fn recent_shard_events(state: &ControlState, story: &ClusterHistory, shard: u16) -> Vec<Value> {
+pub(super) fn recent_shard_events(
+    state: &ControlState,
+    story: &ClusterHistory,
+    shard: u16,
+) -> Vec<Value> {
     let name = |node: Option<u64>| node.map(|node| name_of(state, NodeId(node)));
     let view = |event: &ShardHistoryEntry| {
         without_nulls(json!({

@@ -103,8 +103,9 @@ impl Member {
         let plane = control_plane(&environment, &data, &config, &identity).await?;
         let control = Control::new(plane, Arc::clone(&environment.clock));
         let common = control.clone();
-        runtime
-            .set_common_format_version(Box::new(move || common.read(super::upgrade::common_record_format)));
+        runtime.set_common_format_version(Box::new(move || {
+            common.read(super::upgrade::common_record_format)
+        }));
         let router = Router::new(node);
         let (observer, renewals) =
             (Arc::new(LeaseObserver::default()), Arc::new(AtomicU64::new(0)));

@@ -208,8 +208,9 @@ impl ClusterOperations for Operations {
     }
 
     fn recent_shard_events(&self, shard: u16) -> Vec<Value> {
-        let story =
-            |machine: &ControlMachine| api_view::recent_shard_events(&machine.state, &machine.story, shard);
+        let story = |machine: &ControlMachine| {
+            api_view::recent_shard_events(&machine.state, &machine.story, shard)
+        };
         self.control.plane.read(story)
     }
 

@@ -12,7 +12,7 @@ use node_hl7::message as hl7;
 use node_rpc::peer::{PeerConfig, PeerLimits, PeerSecurity, PeerTimes};
 use schema_env::fake::{ManualClock, SeededRng};
 use schema_env::real::TcpNetwork;
-use schema_env::trace::{FinishedSpan, TracerConfig, Tracer};
+use schema_env::trace::{FinishedSpan, Tracer, TracerConfig};
 use schema_env::{Clock, Offload};
 use schema_types::cluster::{Epoch, HashRange, ShardPlace};
 use schema_types::ids::TenantId;

@@ -9,7 +9,9 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use schema_env::net::{BoxedReader, BoxedStream, BoxedWriter, Detached, AuthenticatedPeerName, Stream};
+use schema_env::net::{
+    AuthenticatedPeerName, BoxedReader, BoxedStream, BoxedWriter, Detached, Stream,
+};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream as Open;

@@ -178,7 +178,8 @@ impl<'a> Site<'a> {
             .filter_map(one)
             .map(|(name, one)| (name, one, Observed::default()))
             .collect();
-        let enough = self.plan.span().micros / SEARCH_TIME_DIVISOR * u64::try_from(all.len()).unwrap_or(1);
+        let enough =
+            self.plan.span().micros / SEARCH_TIME_DIVISOR * u64::try_from(all.len()).unwrap_or(1);
         let began = clock.monotonic_micros();
         for round in 0.. {
             let spent = clock.monotonic_micros().saturating_sub(began);

@@ -15,7 +15,7 @@ use schema_types::ids::EntityId;
 use serde_json::{Value, json};
 
 use super::job::{self, DELETED, ExportFile, PartOwner};
-use super::limits::{RENDERED_AT_ONCE, RENDER_BATCH_RESOURCES};
+use super::limits::{RENDER_BATCH_RESOURCES, RENDERED_AT_ONCE};
 use super::owner::{Exported, Exporter, OwnerReader};
 use crate::jobs::Jobs;
 

@@ -110,7 +110,9 @@ pub async fn strip(
                 );
                 gateway.audit_access_once(caller, draft).await?;
                 let reason = "no policy allows this for the patient of the device";
-                return Err(Rejection::denied(code, reason, AuditDescription::new(action, STRIP)).into());
+                return Err(
+                    Rejection::denied(code, reason, AuditDescription::new(action, STRIP)).into()
+                );
             }
             None => {}
         }

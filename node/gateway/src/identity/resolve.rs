@@ -15,7 +15,7 @@ use schema_types::patient::{DemographicsPatch, Identifier};
 use schema_types::time::Timestamp;
 
 use super::CANDIDATES_MAX;
-use super::candidates::{CandidateRecords, free_key, find_placeholder_record};
+use super::candidates::{CandidateRecords, find_placeholder_record, free_key};
 use super::registry::SourceCatalog;
 use crate::context::Gateway;
 

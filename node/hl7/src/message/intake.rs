@@ -4,8 +4,7 @@
 //!
 //! The idempotency record of a message commits with its last command, and every command requires
 //! that record to be absent, so a message takes effect only once (ONCE-1) whatever happens in
-//! between. Duplicates are detected by content and sender, because senders restart their control
-//! ids at 1.
+//! between. Duplicates are detected by content and sender, because senders reuse control ids.
 //!
 //! Futures for rare cases are boxed, because a future is as large as its largest branch.
 

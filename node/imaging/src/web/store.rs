@@ -282,7 +282,11 @@ async fn files_from_metadata(parts: &mut MultipartReader<Chunks>) -> WebResult<V
 }
 
 /// Builds the file of one instance from its JSON metadata.
-fn file(object: &Value, bulk: &[MultipartPart], bulk_bytes_left: &Cell<usize>) -> WebResult<MultipartPart> {
+fn file(
+    object: &Value,
+    bulk: &[MultipartPart],
+    bulk_bytes_left: &Cell<usize>,
+) -> WebResult<MultipartPart> {
     let at = |url: &str| {
         let is_it = |part: &&MultipartPart| part.location.as_deref() == Some(url);
         let found: Vec<&MultipartPart> = bulk.iter().filter(is_it).collect();

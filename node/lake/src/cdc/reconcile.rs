@@ -29,7 +29,7 @@ use self::owners::Owners;
 use super::entity::JournalRange;
 use super::patient::Changes;
 use super::raw::MessageEncryptor;
-use super::{LakeWriter, LakeRefresher};
+use super::{LakeRefresher, LakeWriter};
 use crate::error::LakeError;
 use crate::limits::{BATCH_INTERVAL_MS, RECONCILE_ATTEMPTS_MAX, RECONCILE_CHUNK_EVENTS};
 use crate::pseudonyms::PARTITIONS;

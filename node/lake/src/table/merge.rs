@@ -13,7 +13,7 @@ use crate::date::Day;
 use crate::delta::action::{Action, Add};
 use crate::error::LakeError;
 use crate::limits::{
-    DAY_QUIET_MS, FILE_BYTES_MAX, FILE_ROWS_MAX, SIMILAR_FILES_MAX, MERGES_AT_ONCE_MAX,
+    DAY_QUIET_MS, FILE_BYTES_MAX, FILE_ROWS_MAX, MERGES_AT_ONCE_MAX, SIMILAR_FILES_MAX,
 };
 
 /// Selects the files of one partition to compact. It selects only files of similar size, so that

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use node_gateway::config::IngestLimits;
 use node_gateway::context::{Caller, Gateway};
 use node_hl7::message::{self, Disposition};
-use node_lake::cdc::{LakeWriter, LakeLayout};
+use node_lake::cdc::{LakeLayout, LakeWriter};
 use node_lake::date::Day;
 use node_lake::files::Files;
 use node_lake::read::{read_since, text};

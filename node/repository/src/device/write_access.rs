@@ -157,7 +157,9 @@ impl DeviceWrite {
             } else {
                 (ErrorCode::AccessDenied, "no policy allows this for the patient of the device")
             };
-            return Err(Rejection::denied(code, reason, AuditDescription::new(action, operation)).into());
+            return Err(
+                Rejection::denied(code, reason, AuditDescription::new(action, operation)).into()
+            );
         }
         Ok(())
     }

@@ -158,7 +158,9 @@ impl Terms {
             content,
             heartbeat_seconds: heartbeat,
             timeout_seconds: timeout.unwrap_or(TIMEOUT_SECONDS),
-            events_max: most.map_or(EVENTS_PER_NOTIFICATION_MAX, u64::from).min(EVENTS_PER_NOTIFICATION_MAX),
+            events_max: most
+                .map_or(EVENTS_PER_NOTIFICATION_MAX, u64::from)
+                .min(EVENTS_PER_NOTIFICATION_MAX),
             ends_at: end(resource)?,
         })
     }

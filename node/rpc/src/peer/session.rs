@@ -270,7 +270,12 @@ impl PeerSession {
     }
 
     /// Queues a response. A reply that exceeds the budget is replaced by a refusal.
-    pub(crate) fn answer(&self, id: u64, answer: RequestResponse<'_>, permit: Option<RequestPermit>) {
+    pub(crate) fn answer(
+        &self,
+        id: u64,
+        answer: RequestResponse<'_>,
+        permit: Option<RequestPermit>,
+    ) {
         let refusal = |code, retry_after_ms| {
             let item = BatchItem::Refusal { id, code, retry_after_ms };
             Outgoing::new(self.token, item, None)

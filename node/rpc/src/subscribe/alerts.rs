@@ -21,7 +21,7 @@ use tokio::sync::broadcast;
 use super::push::PushSource;
 use super::{AlertPosition, StartPosition};
 use crate::failure::Failure;
-use crate::limits::{FOLLOW_RECORDS_PER_TURN_MAX, CONCURRENT_PATIENT_QUERIES_MAX, PUSH_ITEMS_MAX};
+use crate::limits::{CONCURRENT_PATIENT_QUERIES_MAX, FOLLOW_RECORDS_PER_TURN_MAX, PUSH_ITEMS_MAX};
 use crate::patient_ref::PatientRef;
 use crate::service::Service;
 use crate::service::follower::{AlertRecord, FollowerEvent, LoggedAlertChange, heads};

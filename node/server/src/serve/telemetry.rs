@@ -11,7 +11,7 @@ use node_app::Environment;
 use node_app::telemetry::{SpanSource, TRACES_PATH, encode};
 use node_cli::client::http::{BaseUrl, Http, HttpRequest, Identity};
 use node_cli::failure::Failure;
-use schema_env::trace::{TracerConfig, Tracer};
+use schema_env::trace::{Tracer, TracerConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;

@@ -13,7 +13,7 @@ use http_body_util::BodyExt;
 use node_gateway::config::IngestLimits;
 use node_gateway::context::Gateway;
 use node_http::server::router;
-use node_lake::cdc::{LakeWriter, LakeLayout, refresh_channel};
+use node_lake::cdc::{LakeLayout, LakeWriter, refresh_channel};
 use node_lake::files::Files;
 use node_lake::sql::program::{InstalledProgram, StartWarehouse};
 use node_lake::sql::warehouse::Warehouse;

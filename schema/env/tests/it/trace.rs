@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 use schema_env::fake::{ManualClock, SeededRng};
 use schema_env::trace::{
     Carried, FinishedSpan, LABELS_MAX, Label, LabelValue, Operation, Outcome, QUEUE_SPANS_MAX,
-    SpanContext, TracerConfig, Tracer, child,
+    SpanContext, Tracer, TracerConfig, child,
 };
 
 fn tracer(traces_per_million: u32) -> (Tracer, Arc<ManualClock>) {

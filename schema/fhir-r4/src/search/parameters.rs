@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use crate::definitions::{self, SearchKind, SearchParameter, SearchComponent};
+use crate::definitions::{self, SearchComponent, SearchKind, SearchParameter};
 
 /// Additional parameters. The columns are resource type, name, kind, expression, URL and, for a
 /// composite, its components. An expression `=name` defines an alias for an official parameter.

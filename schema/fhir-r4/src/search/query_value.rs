@@ -9,7 +9,7 @@ use super::normalisation::{contact, system_name};
 use super::problem::SearchProblem;
 use super::reference::{is_id, resource_type};
 use super::value::{Period, QuantityValue, ReferenceValue};
-use crate::definitions::{SearchKind, SearchComponent};
+use crate::definitions::{SearchComponent, SearchKind};
 
 /// The default distance for `near`, in kilometres.
 const NEAR_KILOMETRES: i64 = 50;

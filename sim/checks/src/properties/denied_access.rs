@@ -21,7 +21,9 @@ pub fn check(evidence: &Evidence) -> Findings {
     for access in &evidence.barred {
         let (who, at) = (&access.principal, Some(access.at));
         let (invariant, what) = match access.bar {
-            AccessDenialReason::Consent => (INVARIANT, "a record withheld by the patient's consent"),
+            AccessDenialReason::Consent => {
+                (INVARIANT, "a record withheld by the patient's consent")
+            }
             AccessDenialReason::Erased => (INVARIANT_OF_ERASURE, "an erased record"),
         };
         if access.was_disclosed {

@@ -117,7 +117,12 @@ impl Application {
         }
     }
 
-    async fn send_attempt(&self, write: &IdempotentWrite, turn: usize, body: &Value) -> WriteOutcome {
+    async fn send_attempt(
+        &self,
+        write: &IdempotentWrite,
+        turn: usize,
+        body: &Value,
+    ) -> WriteOutcome {
         let node = self.plan.nodes.at(turn, self.context.time.monotonic_micros());
         let now = || self.context.time.monotonic_micros();
         let invoked_at = now();

@@ -105,7 +105,8 @@ impl<E: Entity> Decider<E> {
         };
         // A newer release may reject a command that was originally accepted. The reply is then
         // unavailable.
-        let decision = E::decide_in_format(&state, &context, command, node.core.barrier.form()).ok();
+        let decision =
+            E::decide_in_format(&state, &context, command, node.core.barrier.form()).ok();
         let count = |events: &[E::Event]| u64::try_from(events.len()).unwrap_or(0);
         Ok(decision.map(|Decision { events, reply, .. }| (reply, sequence + count(&events))))
     }

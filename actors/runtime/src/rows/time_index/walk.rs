@@ -228,8 +228,11 @@ impl<E: Entity> TimeIndexCursor<E> {
         before: Timestamp,
     ) -> Result<Option<Position>, SubmitError> {
         let blocks = keys::moments(entity_ref(&self.entity), TimeIndexEntryKind::Block);
-        let end =
-            keys::moment(entity_ref(&self.entity), TimeIndexEntryKind::Block, (before.unix_micros(), 0));
+        let end = keys::moment(
+            entity_ref(&self.entity),
+            TimeIndexEntryKind::Block,
+            (before.unix_micros(), 0),
+        );
         let range = KeyRange { begin: blocks.begin, end };
         first_position(snapshot, RangeQuery::backward(range, 1)).await
     }

@@ -119,7 +119,8 @@ struct Fixture {
 
 impl Fixture {
     async fn new() -> Self {
-        let hooks = WebhookAllowlist { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
+        let hooks =
+            WebhookAllowlist { hosts: vec!["hooks.example".to_owned()], allows_plain: false };
         let node = Node::with(IngestLimits { hooks, ..IngestLimits::default() }).await;
         let (receiver, stopping) = (Receiver::new(), watch::Sender::new(false));
         let serving = serve(&node, &receiver, &stopping);

@@ -47,7 +47,11 @@ impl LakeApiState {
     /// Returns the policy resource, `query` or `research`, that granted the caller access in
     /// [`LakeApiState::check`].
     pub(crate) fn granted_to(&self, caller: &Caller) -> EntityId {
-        self.gateway.facility(if self.may_read(caller, DESK) { DESK } else { RESEARCH_POLICY_RESOURCE })
+        self.gateway.facility(if self.may_read(caller, DESK) {
+            DESK
+        } else {
+            RESEARCH_POLICY_RESOURCE
+        })
     }
 
     /// Returns the entity under which queries are audited.

@@ -71,7 +71,11 @@ impl SearchLoader<'_> {
     }
 
     /// Evaluates `_has`: returns whether some resource refers to `found` and meets the condition.
-    async fn matches_reverse_chain(&self, target: &Target, found: &Arc<FoundMatch>) -> Result<bool, ApiError> {
+    async fn matches_reverse_chain(
+        &self,
+        target: &Target,
+        found: &Arc<FoundMatch>,
+    ) -> Result<bool, ApiError> {
         let refers = Criterion {
             parameter: target.reference,
             modifier: Modifier::None,

@@ -10,7 +10,7 @@ use node_rpc::peer::{
 
 use super::lines::Line;
 use super::world::{
-    Authority, LONG, Node, LARGE_RESPONSE_BYTES, config, connect, introduce, pair, soon, until,
+    Authority, LARGE_RESPONSE_BYTES, LONG, Node, config, connect, introduce, pair, soon, until,
 };
 
 /// Starts two nodes that can only reach each other through a proxy.

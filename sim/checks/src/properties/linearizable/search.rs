@@ -219,7 +219,9 @@ mod tests {
             let mut rest = calls.to_vec();
             let call = rest.remove(next);
             first_return.is_none_or(|at| call.invoked_at <= at)
-                && state.step(&call.call).is_some_and(|state| is_linearizable_brute_force(state, &rest))
+                && state
+                    .step(&call.call)
+                    .is_some_and(|state| is_linearizable_brute_force(state, &rest))
         })
     }
 
