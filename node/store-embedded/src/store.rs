@@ -111,8 +111,8 @@ impl EmbeddedStore {
     /// Opens a data directory, creating it if necessary, and recovers all acknowledged commits.
     ///
     /// # Errors
-    /// Returns [`OpenError`] on failure. The directory is unchanged, apart from files that are not
-    /// part of the store.
+    /// Returns [`OpenError`] on failure. The stored data is unchanged, but leftover segments and
+    /// runs that the manifest does not list may have been deleted.
     pub fn open(environment: Environment, options: &Options) -> Result<Self, OpenError> {
         let Environment { disk, clock, rng, execution } = environment;
         disk.create_dir(&options.directory)?;

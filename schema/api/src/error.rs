@@ -10,7 +10,7 @@ pub struct Refusal {
     pub error: Problem,
 }
 
-/// The standard name of [`Refusal`].
+/// A more conventional name for [`Refusal`].
 pub type ErrorResponse = Refusal;
 
 /// The reason why a request failed. It never echoes content from the request.

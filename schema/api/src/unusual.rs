@@ -22,7 +22,7 @@ pub struct UnusualList {
     pub complete: bool,
 }
 
-/// The standard name of [`UnusualList`].
+/// A more conventional name for [`UnusualList`].
 pub type AccessAnomalyList = UnusualList;
 
 /// An activity that a user performed more often than usual.
@@ -49,5 +49,5 @@ pub struct Unusual {
     pub records: String,
 }
 
-/// The standard name of [`Unusual`].
+/// A more conventional name for [`Unusual`].
 pub type AccessAnomaly = Unusual;

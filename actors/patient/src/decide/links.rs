@@ -167,9 +167,9 @@ pub(super) fn on_separated(draft: &mut PendingDecision<'_>, from: &EntityId, at:
     }
 }
 
-/// Re-evaluates alerts after an unmerge. It raises alerts for values recorded at or after the
-/// merge, and for results that are severe again because other results were removed. A duplicate
-/// alert is preferable to a missed one.
+/// Re-evaluates alerts after an unmerge. This record raised none while it was retired, so values
+/// recorded since the merge count as new. An older severe value can also raise an alert, because it
+/// becomes the latest when newer ones are removed. A duplicate alert is preferable to a missed one.
 fn reevaluate_after_unmerge(draft: &mut PendingDecision<'_>, retired_at: Timestamp) {
     let standing = |is_learned: bool| match is_learned {
         true => ResultRecency::Newest,

@@ -113,8 +113,8 @@ fn apply(environment: &Environment, options: &Options, frames: &[Frame]) -> Resu
         record::start(&mut buffer);
         buffer.extend_from_slice(&frame.payload);
         log.reserve(buffer.len())?;
-        // No sync is needed here: opening the store, below, syncs every record whose durability no
-        // later record confirms.
+        // No sync is needed here: these records mark the log as durable only up to `end.sequence`,
+        // so `EmbeddedStore::open` below syncs everything after that point.
         log.append(&mut buffer, frame.version, end.sequence)?;
     }
     let environment = Environment { execution: Execution::Inline, ..environment.clone() };

@@ -108,8 +108,8 @@ impl PlanInvariants {
         match change {
             ShardChange::SourceSkipped | ShardChange::Released => {
                 self.forced.insert(*shard);
-                // A node that still holds the shard is now a stale owner, even if other nodes have
-                // opened the shard since, so stop tracking it as open there.
+                // The hand-off is forced, so any earlier owner may still hold this shard, or the
+                // one merged into it. Forget all their epochs so that `check_claim` allows this.
                 let retired = record.hand_off.as_ref().and_then(|hand_off| hand_off.retires);
                 let is_left =
                     |held: &ShardEpoch| held.shard == *shard || Some(held.shard) == retired;
