@@ -39,8 +39,10 @@ pub(crate) fn apply(command: Command) -> Command {
     let group_of = |name: &str| {
         GROUPS.iter().find(|(_, names)| names.contains(&name)).map_or(OTHER, |(title, _)| *title)
     };
-    let mut lists = String::new();
+    // Scripts read the commands from `Commands:` to the next blank line, so groups have none.
+    let mut lists = heading("Commands");
     for title in GROUPS.iter().map(|(title, _)| *title).chain([OTHER]) {
+        lists.push(' ');
         lists += &heading(title);
         for member in command.get_subcommands().filter(|one| group_of(one.get_name()) == title) {
             let about = member.get_about().map(ToString::to_string).unwrap_or_default();
@@ -49,10 +51,9 @@ pub(crate) fn apply(command: Command) -> Command {
         if title == OTHER {
             lists += "  help        Print the help of a command\n";
         }
-        lists.push('\n');
     }
     let (usage, options) = ("{about-with-newline}\n{usage-heading} {usage}", heading("Options"));
-    command.help_template(format!("{usage}\n\n{lists}{options}{{options}}{{after-help}}"))
+    command.help_template(format!("{usage}\n\n{lists}\n{options}{{options}}{{after-help}}"))
 }
 
 #[cfg(test)]
@@ -63,8 +64,8 @@ mod tests {
     fn every_command_is_listed_once_under_its_heading() {
         let commands = ["sql", "serve", "explain"].map(|name| Command::new(name).about("About"));
         let help = apply(Command::new("medulla").subcommands(commands)).render_help().to_string();
-        assert!(help.contains("Run a node:\n  serve       About\n\n"), "{help}");
-        assert!(help.contains("Analytics:\n  sql         About\n\n"), "{help}");
+        assert!(help.contains("Commands:\n Run a node:\n  serve       About\n "), "{help}");
+        assert!(help.contains("Analytics:\n  sql         About\n "), "{help}");
         assert!(help.contains("Help:\n  explain     About\n"), "{help}");
         assert_eq!(help.matches("About").count(), 3, "{help}");
     }

@@ -150,5 +150,5 @@ pub struct Waiting {
     pub stalled_feeds: Vec<crate::feed::StalledFeed>,
 }
 
-/// The standard name of [`Waiting`].
+/// The preferred name for [`Waiting`].
 pub type WorkQueueCounts = Waiting;

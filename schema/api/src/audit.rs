@@ -237,5 +237,5 @@ pub struct DisclosureNoted {
     pub recipient: String,
 }
 
-/// The standard name of [`DisclosureNoted`].
+/// The preferred name for [`DisclosureNoted`].
 pub type RecordedDisclosure = DisclosureNoted;

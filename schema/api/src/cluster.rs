@@ -319,7 +319,7 @@ pub struct Decided {
     pub epoch: Option<u64>,
 }
 
-/// The standard name of [`Decided`].
+/// The preferred name for [`Decided`].
 pub type ControlDecision = Decided;
 
 /// The policies of the cluster.

@@ -185,5 +185,5 @@ pub struct SamplesTaken {
     pub kept: Option<u32>,
 }
 
-/// The standard name of [`SamplesTaken`].
+/// The preferred name for [`SamplesTaken`].
 pub type SamplesResult = SamplesTaken;

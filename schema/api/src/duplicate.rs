@@ -58,7 +58,7 @@ pub struct Otherwise {
     pub weight: f64,
 }
 
-/// The standard name of [`Otherwise`].
+/// The preferred name for [`Otherwise`].
 pub type AlternativeExplanation = Otherwise;
 
 /// The score thresholds.
@@ -88,7 +88,7 @@ pub struct TellApartRequest {
     pub other: String,
 }
 
-/// The standard name of [`TellApartRequest`].
+/// The preferred name for [`TellApartRequest`].
 pub type NonMatchRequest = TellApartRequest;
 
 /// The confirmed decision.
@@ -102,5 +102,5 @@ pub struct ToldApart {
     pub refused: bool,
 }
 
-/// The standard name of [`ToldApart`].
+/// The preferred name for [`ToldApart`].
 pub type NonMatchResult = ToldApart;

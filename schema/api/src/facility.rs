@@ -73,7 +73,7 @@ pub struct Taken {
     pub patients: u32,
 }
 
-/// The standard name of [`Taken`].
+/// The preferred name for [`Taken`].
 pub type Occupancy = Taken;
 
 /// The forecast for one time.

@@ -24,7 +24,7 @@ pub struct FileTaken {
     pub duplicate: bool,
 }
 
-/// The standard name of [`FileTaken`].
+/// The preferred name for [`FileTaken`].
 pub type FileImportResult = FileTaken;
 
 /// A resource that was converted from a file.

@@ -44,7 +44,7 @@ pub enum Holds {
     Word(&'static [&'static str]),
 }
 
-/// The standard name of [`Holds`].
+/// The preferred name for [`Holds`].
 pub type ParameterType = Holds;
 
 /// A query parameter. Words in its name are separated by `-`; `_` is also accepted.

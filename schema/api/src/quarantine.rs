@@ -114,7 +114,7 @@ pub struct Mended {
     pub stopped: Option<Replayed>,
 }
 
-/// The standard name of [`Mended`].
+/// The preferred name for [`Mended`].
 pub type RepairResult = Mended;
 
 /// A request to discard an item.

@@ -32,7 +32,7 @@ pub struct QueryAnswer {
     pub seconds: f64,
 }
 
-/// The standard name of [`QueryAnswer`].
+/// The preferred name for [`QueryAnswer`].
 pub type QueryResult = QueryAnswer;
 
 /// A column of a query result.

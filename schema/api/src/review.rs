@@ -105,7 +105,7 @@ pub struct Touched {
     pub complete: bool,
 }
 
-/// The standard name of [`Touched`].
+/// The preferred name for [`Touched`].
 pub type AccessedPatients = Touched;
 
 /// A user's accesses to one patient.

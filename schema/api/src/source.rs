@@ -92,7 +92,7 @@ pub struct Arrivals {
     pub refused_today: u64,
 }
 
-/// The standard name of [`Arrivals`].
+/// The preferred name for [`Arrivals`].
 pub type TrafficStatistics = Arrivals;
 
 /// The traffic of all sources on all nodes.
@@ -202,7 +202,7 @@ pub struct Rehearsal {
     pub patients: Vec<Rehearsed>,
 }
 
-/// The standard name of [`Rehearsal`].
+/// The preferred name for [`Rehearsal`].
 pub type DryRunResult = Rehearsal;
 
 /// The header of a message.
@@ -243,7 +243,7 @@ pub struct Rehearsed {
     pub refused: Option<Reason>,
 }
 
-/// The standard name of [`Rehearsed`].
+/// The preferred name for [`Rehearsed`].
 pub type DryRunEffect = Rehearsed;
 
 /// The reason why a record would reject a message.

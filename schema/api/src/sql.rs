@@ -43,7 +43,7 @@ pub struct SqlAnswer {
     pub incomplete_tables: Vec<String>,
 }
 
-/// The standard name of [`SqlAnswer`].
+/// The preferred name for [`SqlAnswer`].
 pub type SqlResult = SqlAnswer;
 
 /// A column of a result or table.

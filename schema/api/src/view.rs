@@ -176,7 +176,7 @@ pub struct Earlier {
     pub observed_at: Time,
 }
 
-/// The standard name of [`Earlier`].
+/// The preferred name for [`Earlier`].
 pub type EarlierValue = Earlier;
 
 /// A reference range in the unit of the measure. Either limit can be absent.
@@ -188,7 +188,7 @@ pub struct Usual {
     pub high: Option<Number>,
 }
 
-/// The standard name of [`Usual`].
+/// The preferred name for [`Usual`].
 pub type ReferenceRange = Usual;
 
 /// The alerts of a patient.

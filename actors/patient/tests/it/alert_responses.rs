@@ -102,7 +102,7 @@ fn muting_needs_a_reason_and_an_end_within_four_hours() {
     let long = "x".repeat(201);
     let wrong = [
         (minute(241), "known", "4 hours"),
-        (minute(0), "known", "ahead"),
+        (minute(0), "known", "in the future"),
         (minute(30), "  ", "reason"),
         (minute(30), long.as_str(), "reason"),
     ];

@@ -73,13 +73,13 @@ fn pat_11_record_under_legal_hold_or_in_use_is_not_erased() {
         (flag("active", "legal-hold"), Some("legal hold")),
         (flag("inactive", "legal-hold"), None),
         (flag("active", "fall-risk"), None),
-        (stay(EncounterStatus::Open), Some("stay")),
+        (stay(EncounterStatus::Open), Some("encounter")),
         (stay(EncounterStatus::Discharged), None),
         (associate(true), Some("device")),
         (associate(false), None),
         (
             Command::Merge { retired: patient("p2"), at: minute(2), provenance: provenance("m") },
-            Some("joined"),
+            Some("merged"),
         ),
         (Command::Unmerge { retired: patient("p2"), at: minute(3) }, None),
     ];

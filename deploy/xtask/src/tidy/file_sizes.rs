@@ -65,7 +65,10 @@ mod tests {
             ("README.md", wide.as_str(), 0),
         ];
         for (path, text, expected) in cases {
-            assert_eq!(check(&Repository::in_memory(&[(path, text)])).len(), expected, "{path}");
+            let mut files = EXCEPTIONS.map(|(exempt, _)| (exempt, long.as_str())).to_vec();
+            files.push((path, text));
+            assert_eq!(check(&Repository::in_memory(&files)).len(), expected, "{path}");
         }
+        assert_eq!(check(&Repository::in_memory(&[])).len(), EXCEPTIONS.len(), "stale exceptions");
     }
 }

@@ -41,7 +41,7 @@ mod tests {
         let page = "deploy/docs/operations/a.md";
         assert_eq!(findings(page, "```text\n$ medulla\n```\n"), 0);
         assert_eq!(findings(page, "```sh\nmedulla\n```\n"), 1, "no walk has it");
-        assert_eq!(findings("README.md", "```sh\nmedulla\n```\n"), 0);
+        assert_eq!(findings("deploy/docs/tutorial.md", "```sh\nmedulla\n```\n"), 0);
         assert_eq!(findings("README.md", "<!-- walk: jump, x -->\n```sh\nmedulla\n```\n"), 1);
         assert_eq!(findings("node/a.md", "```sh\nmedulla\n```\n"), 0, "for developers");
     }

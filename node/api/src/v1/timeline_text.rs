@@ -1,4 +1,5 @@
-//! Converts journal events to human-readable timeline items.
+//! Converts journal events to human-readable timeline items. The texts are part of API responses,
+//! so the wording that earlier releases returned for devices, merges and consents is retained.
 
 use actors_patient::effective_time::event_effective_time;
 use node_gateway::json::{alert_status, instant, registration};
@@ -156,20 +157,20 @@ fn item(on: &ItemContext<'_>, event: &PatientEvent) -> Option<TimelineItem> {
         PatientEvent::AlertResolved { condition, .. } => alert(condition, "resolved"),
         PatientEvent::ResourceStored { meta } => resource_item(on, meta),
         PatientEvent::DeviceAssociated { device, .. } => {
-            on.item("device", format!("device {} associated", device.key()))
+            on.item("device", format!("device {} measures from now on", device.key()))
         }
         PatientEvent::DeviceDissociated { device, .. } => {
-            on.item("device", format!("device {} dissociated", device.key()))
+            on.item("device", format!("device {} measures no longer", device.key()))
         }
         PatientEvent::LinkAdded { other, role, provenance, .. } => {
             let words = match role {
-                LinkRole::Survivor => format!("record {} was merged into this one", other.key()),
-                LinkRole::Retired => format!("this record was merged into {}", other.key()),
+                LinkRole::Survivor => format!("record {} was retired into this one", other.key()),
+                LinkRole::Retired => format!("this record was retired into {}", other.key()),
             };
             with_provenance(provenance, on.item("link", words))
         }
         PatientEvent::LinkRemoved { other, .. } => {
-            on.item("link", format!("record {} was unmerged", other.key()))
+            on.item("link", format!("record {} was separated again", other.key()))
         }
         PatientEvent::PartsReceived { from, .. } => {
             on.item("link", format!("encounters and devices from record {}", from.key()))
@@ -241,7 +242,7 @@ fn contribution_item(
 fn describe_access_marks(resource: &ResourceKey, marks: &AccessMarks) -> String {
     let name = &resource.resource_type;
     match &marks.consent {
-        Some(_) => "a consent controls access to the record".to_owned(),
+        Some(_) => "a consent decides who may see the record".to_owned(),
         None if marks.is_empty() => format!("{name} no longer has a security label"),
         None => format!("{name} is labelled {}", marks.labels.join(", ")),
     }
