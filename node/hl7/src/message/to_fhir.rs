@@ -172,6 +172,9 @@ async fn make_resources(
         } else {
             continue;
         };
+        if let Command::RecordObservations(report) = &mut step.command {
+            drafts.inherit_report_labels(&mut report.labels);
+        }
         let drafts = match needs_maps {
             true => resources.add_mapped_resources(step, reading, drafts, encounter).await?,
             false => drafts,
@@ -337,6 +340,7 @@ impl ResourceBuilder<'_> {
         }
         if let Some(id) = &stay {
             self.stay(&mut drafts, patient, id, &state, words).await?;
+            drafts.inherit_encounter_labels(&fhir_id);
         }
         if let Some(pid) = segments.first() {
             let known =

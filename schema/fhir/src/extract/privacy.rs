@@ -32,6 +32,8 @@ const RESEARCH: &str = "HRESCH";
 const READ_ACTIONS: [&str; 3] = ["access", "use", "disclose"];
 /// The elements that narrow a provision by criteria that are not available when access is decided.
 const NOT_ENFORCED: [&str; 3] = ["code", "data", "dataPeriod"];
+/// The other elements that narrow a provision, except `period`.
+const ENFORCED: [&str; 5] = ["action", "actor", "class", "purpose", "securityLabel"];
 
 /// The roles of a consent actor that is the custodian of the data, in lower case.
 const CUSTODIANS: [&str; 3] = ["cst", "custodian", "datacustodian"];
@@ -179,42 +181,58 @@ fn research_denial(mut rule: Provision) -> Option<Provision> {
     (rule.stance == ConsentDecision::Deny || !rule.exceptions.is_empty()).then_some(rule)
 }
 
+fn has_any(value: &Value, elements: &[&str]) -> bool {
+    elements.iter().any(|name| value.get(*name).is_some())
+}
+
+fn has_criteria(provision: &Value) -> bool {
+    has_any(provision, &ENFORCED) || has_any(provision, &NOT_ENFORCED)
+}
+
 fn consent(value: &Value) -> Option<Provision> {
-    let mut left = PROVISIONS_MAX;
-    let stated = value.get("provision").map_or(Some(Provision::default()), |provision| {
-        rule(provision, &mut left, DEPTH_MAX).map(Option::unwrap_or_default)
-    });
-    let mut rule = stated?;
-    if rule.stance == ConsentDecision::Unstated {
-        let policy = value.get("policyRule").map(std::slice::from_ref).unwrap_or_default();
-        rule.stance = match codes(policy).find(|code| code.starts_with("OPT")) {
-            Some("OPTOUT" | "OPTOUTE") => ConsentDecision::Deny,
-            Some("OPTIN" | "OPTINR") => ConsentDecision::Permit,
-            _ => ConsentDecision::Unstated,
-        };
+    let policy = value.get("policyRule").map(std::slice::from_ref).unwrap_or_default();
+    let base = match codes(policy).find(|code| code.starts_with("OPT")) {
+        Some("OPTOUT" | "OPTOUTE") => ConsentDecision::Deny,
+        Some("OPTIN" | "OPTINR") => ConsentDecision::Permit,
+        _ => ConsentDecision::Unstated,
+    };
+    let (root, mut left) = (&value["provision"], PROVISIONS_MAX);
+    let mut rule = rule(root, base, &mut left, DEPTH_MAX)?.unwrap_or_default();
+    let is_unconditional = !has_criteria(root) && !has_any(root, &["period"]);
+    let takes_base = is_unconditional || base == ConsentDecision::Deny;
+    if rule.stance == ConsentDecision::Unstated && takes_base {
+        rule.stance = base;
     }
     Some(rule)
 }
 
-/// Parses a provision. Returns `None` if it exceeds a limit, and `Some(None)` if it never applies
-/// to read access.
-fn rule(value: &Value, left: &mut usize, depth: usize) -> Option<Option<Provision>> {
+/// Parses a provision that is an exception to the decision `parent`. Returns `None` if it exceeds a
+/// limit, and `Some(None)` if it never applies to read access.
+fn rule(
+    value: &Value,
+    parent: ConsentDecision,
+    left: &mut usize,
+    depth: usize,
+) -> Option<Option<Provision>> {
     *left = left.checked_sub(1).filter(|_| depth > 0)?;
+    let is_exception = depth < DEPTH_MAX || has_criteria(value);
     let stance = match text(value, "type") {
         "deny" => ConsentDecision::Deny,
         "permit" => ConsentDecision::Permit,
+        _ if is_exception && parent == ConsentDecision::Permit => ConsentDecision::Deny,
         _ => ConsentDecision::Unstated,
     };
+    let in_force = if stance == ConsentDecision::Unstated { parent } else { stance };
     let mut exceptions = Vec::new();
     for exception in list(value.get("provision")) {
-        exceptions.extend(rule(exception, &mut *left, depth - 1)?);
+        exceptions.extend(rule(exception, in_force, &mut *left, depth - 1)?);
     }
     let mut actions = codes(list(value.get("action"))).peekable();
     let is_about_looks =
         actions.peek().is_none() || actions.any(|code| READ_ACTIONS.contains(&code));
     let stated = list(value.get("actor"));
     let actors = recipients(stated)?;
-    let is_narrower = NOT_ENFORCED.iter().any(|name| value.get(*name).is_some())
+    let is_narrower = has_any(value, &NOT_ENFORCED)
         || stated.iter().any(|actor| has_role(actor, &SOURCES))
         || (actors.is_empty() && !stated.is_empty());
     let holds = is_about_looks && !(is_narrower && stance == ConsentDecision::Permit);
@@ -224,7 +242,7 @@ fn rule(value: &Value, left: &mut usize, depth: usize) -> Option<Option<Provisio
     }
     let coded = |name: &str| bounded(list(value.get(name)).iter().map(|code| text(code, "code")));
     let period = value.get("period").and_then(to_interval);
-    Some(Some(Provision {
+    let mut parsed = Provision {
         stance,
         from: period.map_or(Timestamp::MIN, |period| period.begin),
         until: period.map_or(Timestamp::MAX, |period| period.end),
@@ -233,7 +251,50 @@ fn rule(value: &Value, left: &mut usize, depth: usize) -> Option<Option<Provisio
         labels: coded("securityLabel")?,
         resource_types: coded("class")?,
         exceptions,
-    }))
+    };
+    if stance != ConsentDecision::Permit || !parsed.exceptions.is_empty() {
+        broaden(&mut parsed, value);
+    }
+    Some(Some(parsed))
+}
+
+/// Removes the conditions that cannot be evaluated, so that the denials in a provision apply. Its
+/// permits were limited by those conditions, so they no longer apply.
+fn broaden(rule: &mut Provision, value: &Value) {
+    let has_unknown_actor = list(value.get("actor")).iter().any(|actor| {
+        is_recipient(actor) && names(&actor["reference"]).iter().all(|name| name.starts_with('#'))
+    });
+    // The handling codes include every specific purpose of use.
+    let has_unknown_purpose = rule.purposes.iter().any(|code| !is_handling_code(code));
+    let has_unknown_label = list(value.get("securityLabel"))
+        .iter()
+        .any(|coding| label(coding).as_deref() != Some(text(coding, "code")));
+    let mut is_broader = has_any(value, &NOT_ENFORCED);
+    for (is_unknown, condition) in [
+        (has_unknown_actor, &mut rule.actors),
+        (has_unknown_purpose, &mut rule.purposes),
+        (has_unknown_label, &mut rule.labels),
+    ] {
+        if is_unknown {
+            condition.clear();
+            is_broader = true;
+        }
+    }
+    if is_broader {
+        ignore_permits(rule);
+    }
+}
+
+/// Disables all permits in a provision. The recursion is bounded by `DEPTH_MAX`.
+fn ignore_permits(rule: &mut Provision) {
+    if rule.stance == ConsentDecision::Permit {
+        rule.stance = ConsentDecision::Unstated;
+    }
+    rule.exceptions.iter_mut().for_each(ignore_permits);
+}
+
+fn is_recipient(actor: &Value) -> bool {
+    !has_role(actor, &CUSTODIANS) && !has_role(actor, &SOURCES)
 }
 
 fn has_role(actor: &Value, roles: &[&str]) -> bool {
@@ -245,7 +306,7 @@ fn has_role(actor: &Value, roles: &[&str]) -> bool {
 /// Returns the identifiers of the actors to whom a provision permits or denies access, or `None` if
 /// there are too many.
 fn recipients(actors: &[Value]) -> Option<Vec<String>> {
-    let receives = |actor: &&Value| !has_role(actor, &CUSTODIANS) && !has_role(actor, &SOURCES);
+    let receives = |actor: &&Value| is_recipient(actor);
     let references = actors.iter().filter(receives).filter_map(|actor| actor.get("reference"));
     (actors.len() <= NAMES_MAX).then(|| references.flat_map(names).collect())
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors_runtime::SubmitError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use schema_fhir::extract::{CONFIDENTIALITY, SENSITIVITY};
+use schema_fhir::extract::{CONFIDENTIALITY, SENSITIVITY, security_labels};
 use schema_hl7::message::Segment;
 use schema_hl7::{Hl7Error, MessagePosition};
 use schema_hl7_to_fhir::Action;
@@ -162,6 +162,16 @@ impl Draft {
         }
     }
 
+    /// Returns whether the labels of the message (ARV-3) apply. Data about the patient in general
+    /// is repeated in many messages, and must not be hidden because one of them is restricted.
+    fn takes_message_labels(&self) -> bool {
+        match self.text("resourceType") {
+            "AllergyIntolerance" | "Patient" => false,
+            "Coverage" | "RelatedPerson" => self.before.is_none(),
+            _ => true,
+        }
+    }
+
     /// Returns whether the content differs from the stored version, ignoring `meta.source` and the
     /// source timestamp.
     pub(super) fn is_changed(&self) -> bool {
@@ -236,6 +246,34 @@ impl Drafts {
     /// Returns the drafts of resources that are already stored, whether or not they change.
     pub(super) fn stored(&self) -> impl Iterator<Item = &Draft> {
         self.drafts.iter().filter(|draft| draft.before.is_some())
+    }
+
+    /// Adds the labels of the message's stored reports to `labels`, if a labelled report gains a
+    /// result. All reports count, because `labels` replaces the labels of every result.
+    pub(super) fn inherit_report_labels(&self, labels: &mut Vec<String>) {
+        let (mut inherited, mut has_new_result) = (Vec::new(), false);
+        for draft in self.stored().filter(|one| one.text("resourceType") == "DiagnosticReport") {
+            let Some(before) = &draft.before else { continue };
+            let known = security_labels(before);
+            has_new_result |= !known.is_empty() && before.get("result") != draft.body.get("result");
+            inherited.extend(known);
+        }
+        if has_new_result {
+            labels.extend(inherited);
+            labels.sort_unstable();
+            labels.dedup();
+        }
+    }
+
+    /// Gives the new diagnoses of an ADT event the labels of its Encounter.
+    pub(super) fn inherit_encounter_labels(&mut self, id: &str) {
+        let Some(encounter) = self.find("Encounter", id) else { return };
+        let labels = security_labels(&json!({ "meta": encounter.body.get("meta") }));
+        for draft in &mut self.drafts {
+            if draft.before.is_none() && draft.text("resourceType") == "Condition" {
+                draft.label(labels.iter());
+            }
+        }
     }
 
     pub(super) fn push(&mut self, draft: Option<Draft>) {
@@ -369,7 +407,7 @@ impl Drafts {
         for mut draft in self.drafts {
             draft.body.values_mut().for_each(|value| rename(value, &renamed));
             draft.keep_in_owner_record(self.items.patient());
-            if draft.text("resourceType") != "Patient" {
+            if draft.takes_message_labels() {
                 draft.label(labels.iter());
             }
             if draft.is_changed() {

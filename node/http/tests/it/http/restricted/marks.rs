@@ -83,6 +83,67 @@ async fn an_addendum_has_the_labels_of_its_parent() {
     }
 }
 
+#[tokio::test]
+async fn ambiguous_and_unenforceable_provisions_never_widen_access() {
+    let rex = json!([{ "role": { "text": "user" }, "reference": { "display": "rex" } }]);
+    let inline = json!([{ "role": { "text": "user" }, "reference": { "reference": "#x" } }]);
+    let local = json!([{ "system": "urn:local", "code": "x" }]);
+    let permit = json!([{ "type": "permit" }]);
+    // Each provision, with the status of rex's read of the patient and dana's of labelled data.
+    let cases = [
+        (json!({ "actor": rex }), 404, 404),
+        (json!({ "type": "permit", "provision": [{ "actor": rex }] }), 404, 200),
+        (json!({ "type": "permit", "dataPeriod": { "start": "2026-01-01" } }), 200, 404),
+        (json!({ "type": "deny", "securityLabel": local, "provision": permit }), 404, 404),
+        (json!({ "type": "deny", "securityLabel": [{ "code": "N" }] }), 404, 404),
+        (json!({ "type": "deny", "purpose": [{ "code": "PurposeOfUse" }] }), 404, 404),
+        (json!({ "type": "deny", "purpose": [{ "code": "HMARKT" }] }), 200, 404),
+        (json!({ "type": "deny", "actor": inline }), 404, 404),
+    ];
+    for (provision, for_rex, for_dana) in cases {
+        let node = node_with_pulse(AT).await;
+        node.put("/fhir/Condition/k1", &labelled(condition("k1", "p1"), "R")).await.expect(201);
+        let mut consent = refusal("p1", None);
+        if provision["actor"] == inline {
+            consent["contained"] = json!([{ "resourceType": "Practitioner", "id": "x" }]);
+        }
+        consent["policyRule"] = json!({ "coding": [{ "code": "OPTIN" }] });
+        consent["provision"] = provision;
+        node.put("/fhir/Consent/c1", &consent).await.expect(201);
+        let site = Site::secure(node).await;
+        site.get("rex", "/fhir/Patient/p1").await.expect(for_rex);
+        site.get("dana", "/fhir/Condition/k1").await.expect(for_dana);
+    }
+}
+
+#[tokio::test]
+async fn arv_labels_later_results_and_diagnoses_but_not_allergies() {
+    let node = Node::new().await;
+    let caller = Caller::unproven("mllp:t", "TREAT");
+    let visit = "PV1|1|I|W^1^B^NORTH||||||||||||||||V3\rAL1|1|DA|70618^penicillin^RXNORM|SV\r";
+    let order = "OBR|1||F1|5221-7^HIV^LN|||20261122080000\rOBX|1|ST|5221-7^HIV^LN||seen||||||";
+    let messages = [
+        (1, "ADT^A01", format!("ARV|1|A|PSY\r{visit}")),
+        (2, "ADT^A08", format!("{visit}DG1|1||F11^opioid^I10\r")),
+        (3, "ORU^R01", format!("ARV|1|A|HIV\r{order}P\r")),
+        (4, "ORU^R01", format!("{order}F\rOBX|2|ST|7917-8^Confirmation^LN||positive||||||F\r")),
+    ];
+    for (id, kind, segments) in messages {
+        let message = format!(
+            "MSH|^~\\&|APP|NORTH|MED|NORTH|2026112209000{id}||{kind}|{id}|P|2.6\r\
+             PID|1||4711^^^NORTH^MR||Wren^Eve||19700101|F\r{segments}"
+        );
+        let received = message::receive(&node.gateway, &caller, message.as_bytes(), "mllp").await;
+        assert_eq!(received.disposition, message::Disposition::Accepted);
+    }
+    let site = Site::secure(node).await;
+    assert!(site.sees("dana", "/fhir/AllergyIntolerance", "penicillin").await);
+    for (path, word) in [("/fhir/Condition", "opioid"), ("/fhir/Observation", "positive")] {
+        assert!(!site.sees("dana", path, word).await, "{path}");
+        assert!(site.sees("lena", path, word).await, "{path}");
+    }
+}
+
 /// Stores a resource of `p1` with the labels that an earlier release derived, and no consent.
 async fn store_as_earlier(node: &Node, resource: &Value, labels: &[&str]) {
     let text = |name: &str| resource[name].as_str().unwrap().to_owned();
