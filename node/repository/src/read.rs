@@ -7,6 +7,7 @@ pub mod current;
 pub mod everything;
 pub mod guard;
 pub mod history;
+pub mod other_patients;
 pub(crate) mod patient_overlay;
 pub mod scopes;
 pub mod search;

@@ -10,10 +10,10 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use node_fhir::respond::base_url;
 use node_gateway::error::ApiError;
-use node_repository::read::balp;
 use node_repository::read::everything::{entry, everything};
 use node_repository::read::search::{Searcher, too_many};
 use node_repository::read::trail::{HiddenEntries, Trail};
+use node_repository::read::{balp, other_patients};
 use node_rest::app::App;
 use node_rest::limits::TRAIL_RECORDS_MAX;
 use node_rest::request::RequestHead;
@@ -53,7 +53,11 @@ async fn copy(app: &Arc<App>, head: &RequestHead, id: &str) -> ApiResult {
     let (trail, tag) = Box::pin(trail(app, head, &patient)).await?;
     let base_url = base_url(app, head);
     let searcher = Searcher::new(&app.gateway, &head.caller, &base_url);
-    let resources = everything(&searcher, patient.key(), &[]).await?;
+    let mut resources = everything(&searcher, patient.key(), &[]).await?;
+    // The patient receives this copy, so the caller's access to other patients does not apply.
+    if head.caller.purpose == "PATRQT" {
+        Box::pin(other_patients::mask(&app.gateway, &patient, &mut resources)).await?;
+    }
     let mut bundled: Vec<Value> =
         resources.into_iter().map(|resource| entry(&base_url, resource)).collect();
     for one in &trail {

@@ -15,6 +15,7 @@ use node_gateway::disclosure::{Disclosure, Permit};
 use node_gateway::error::ApiError;
 use node_gateway::json::instant;
 use node_gateway::limits::PAGE_ITEMS_MAX;
+use node_repository::read::other_patients::check_existing;
 use node_rest::access::{
     WriteBody, audit_denial, begin_list, check_purpose, decode_page_token, next_page, page_of,
     read_write_body,
@@ -258,8 +259,13 @@ async fn list(app: &App, head: &RequestHead) -> ApiResult<CorrectionList> {
     head.only(&["patient", "after", "limit"])?;
     if let Some(name) = head.parameter("patient") {
         let record = named_record(app, head, name, LIST).await?;
-        let made = record.0.corrections.iter().filter(|one| one.kind != CorrectionKind::Revert);
-        let all = made.rev().map(|one| to_api(&record, one)).collect();
+        let mut all = Vec::new();
+        for one in record.0.corrections.iter().rev() {
+            if one.kind != CorrectionKind::Revert {
+                let hides_other = is_other_withheld(app, head, one).await?;
+                all.push(to_api(&record, one, hides_other));
+            }
+        }
         let name = |one: &api::Correction| one.id.clone();
         let (corrections, next) = page_of(app, head, all, name).await?;
         return Ok(CorrectionList { corrections, next });
@@ -272,25 +278,44 @@ async fn list(app: &App, head: &RequestHead) -> ApiResult<CorrectionList> {
     for (id, patient) in found {
         let Some(record) = load_if_readable(app, &disclosure, &patient).await? else { continue };
         let Some(one) = record.0.corrections.iter().find(|one| one.id == id) else { continue };
-        corrections.push(to_api(&record, one));
+        let hides_other = is_other_withheld(app, head, one).await?;
+        corrections.push(to_api(&record, one, hides_other));
         disclosure.add(&record.1);
     }
     let corrections = disclosure.release(corrections).await?.into_inner();
     Ok(CorrectionList { corrections, next: next_page(app, head, next).await? })
 }
 
-fn to_api((state, permit): &(PatientState, Permit), correction: &Correction) -> api::Correction {
+/// Returns whether the other record of a correction is withheld from the caller or erased.
+async fn is_other_withheld(
+    app: &App,
+    head: &RequestHead,
+    correction: &Correction,
+) -> Result<bool, ApiError> {
+    let Some(other) = &correction.other else { return Ok(false) };
+    let disclosure = Disclosure::new(&app.gateway, &head.caller, other.clone(), LIST);
+    let permit = Box::pin(check_existing(&app.gateway, &disclosure, other)).await?;
+    Ok(permit.is_none())
+}
+
+fn to_api(
+    (state, permit): &(PatientState, Permit),
+    correction: &Correction,
+    hides_other: bool,
+) -> api::Correction {
     let (patient, withheld) = (permit.patient(), permit.withheld());
     let attribution = |one: &Correction| Attribution {
         by: one.by.as_str().to_owned(),
         at: instant(one.at),
-        reason: withheld.is_empty().then(|| one.reason.expose().clone()),
+        reason: (withheld.is_empty() && !hides_other).then(|| one.reason.expose().clone()),
     };
     let is_revert =
         |one: &&Correction| one.id == correction.id && one.kind == CorrectionKind::Revert;
     let own = patient.key().to_owned();
     let other = correction.other.as_ref().map(|other| other.key().to_owned());
     let (patient, target) = match other {
+        Some(_) if hides_other && correction.is_source => (own, None),
+        Some(_) if hides_other => (String::new(), Some(own)),
         Some(source) if !correction.is_source => (source, Some(own)),
         other => (own, other),
     };

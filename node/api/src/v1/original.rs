@@ -12,7 +12,11 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use node_fhir::respond::base_url;
+use node_gateway::disclosure::Disclosure;
 use node_gateway::error::ApiError;
+use node_gateway::renewed_snapshot::RenewedSnapshot;
+use node_repository::read::other_patients::{check_existing, in_message};
 use node_rest::access::audit_denial;
 use node_rest::app::App;
 use node_rest::patient_lookup;
@@ -34,7 +38,7 @@ pub(crate) async fn get_original(
 }
 
 async fn original(
-    app: &App,
+    app: &Arc<App>,
     head: &RequestHead,
     id: &str,
     digest: &str,
@@ -50,9 +54,7 @@ async fn original(
     let read = Command::Read(Read::State);
     gateway.ask::<Patient>(caller, patient.clone(), read).await?;
     if gateway.withheld(caller, &patient).await? != Withheld::default() {
-        let reason = "the message may contain data that is withheld from you";
-        let error = ApiError::new(ErrorCode::AccessDenied, reason);
-        return Err(audit_denial(app, head, patient, OPERATION, error).await);
+        return Err(deny(app, head, patient).await);
     }
     let snapshot = gateway.runtime.snapshot().await?;
     let content = read_archived_message(&*snapshot, &patient, digest).await?;
@@ -63,6 +65,7 @@ async fn original(
         let error = ApiError::new(ErrorCode::FhirNotFound, reason);
         return Err(audit_denial(app, head, patient, OPERATION, error).await);
     };
+    Box::pin(disclose_others(app, head, &patient, &content)).await?;
     Ok(OriginalMessage {
         patient: patient.key().to_owned(),
         message: hex::encode(digest.0),
@@ -71,8 +74,42 @@ async fn original(
     })
 }
 
-/// Reads a message that is archived for one patient. Messages about several people are never
-/// returned here.
+/// Authorises and audits the read for every other patient in a message. The bytes are returned
+/// unchanged, so the caller must be allowed to see the entire record of each.
+async fn disclose_others(
+    app: &Arc<App>,
+    head: &RequestHead,
+    patient: &EntityId,
+    content: &[u8],
+) -> Result<(), ApiError> {
+    let (gateway, base_url) = (&app.gateway, base_url(app, head));
+    let snapshot = RenewedSnapshot::begin(&gateway.runtime).await?;
+    let Some(others) = in_message(gateway, &snapshot, patient, content, &base_url).await? else {
+        return Err(deny(app, head, patient.clone()).await);
+    };
+    if others.is_empty() {
+        return Ok(());
+    }
+    let mut disclosure =
+        Disclosure::new(gateway, &head.caller, gateway.facility("patients"), OPERATION);
+    for other in &others {
+        let permit = check_existing(gateway, &disclosure, other).await?;
+        let Some(permit) = permit.filter(|permit| permit.withheld().is_empty()) else {
+            return Err(deny(app, head, patient.clone()).await);
+        };
+        disclosure.add(&permit);
+    }
+    Box::pin(disclosure.release(())).await?.into_inner();
+    Ok(())
+}
+
+async fn deny(app: &App, head: &RequestHead, patient: EntityId) -> ApiError {
+    let reason = "the message may contain data that is withheld from you";
+    let error = ApiError::new(ErrorCode::AccessDenied, reason);
+    audit_denial(app, head, patient, OPERATION, error).await
+}
+
+/// Reads a message that is archived under one patient's key. It may also mention other patients.
 async fn read_archived_message(
     snapshot: &dyn Snapshot,
     patient: &EntityId,

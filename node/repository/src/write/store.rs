@@ -396,10 +396,13 @@ impl Exchange {
         let owners: BTreeSet<&EntityId> = all.map(|one| &one.owner).collect();
         // Moving a resource into or out of a patient record sends a command to both owners, but
         // only the new owner retains the message.
-        let changes_kind = planned.iter().any(|one| {
-            one.moved_from.as_ref().is_some_and(|former| former.entity.kind() != one.owner.kind())
+        let changes_record = planned.iter().any(|one| {
+            one.moved_from.as_ref().is_some_and(|former| {
+                former.entity.kind() == EntityKind::Patient
+                    || former.entity.kind() != one.owner.kind()
+            })
         });
-        let is_several = owners.len() > 1 || (changes_kind && !self.raw.is_empty());
+        let is_several = owners.len() > 1 || (changes_record && !self.raw.is_empty());
         if self.raw.len() <= ARCHIVE_INLINE_BYTES_MAX && !is_several {
             return Ok(());
         }

@@ -2,6 +2,7 @@
 //! creator; narratives have no active content.
 
 pub(super) mod erasure;
+mod other_patients;
 mod others;
 
 use actors_runtime::trail;
