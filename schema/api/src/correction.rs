@@ -140,9 +140,9 @@ pub struct Correction {
     /// The operation.
     #[schemars(extend("enum" = ["move", "retract", "split"]))]
     pub kind: String,
-    /// The record in which the data was filed.
+    /// The record in which the data was filed; empty if it is withheld or erased.
     pub patient: String,
-    /// The record that received the data; null for a retraction.
+    /// The record that received the data; null for a retraction, or if it is withheld or erased.
     pub target: Option<String>,
     /// References to the affected resources that the caller may see.
     pub items: Vec<String>,
