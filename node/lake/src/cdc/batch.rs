@@ -143,7 +143,8 @@ impl LakeWriter {
             room -= records;
             to.insert(*shard, first + records);
         }
-        if from == to && !was_partial && !self.backlog.is_due(now) {
+        // The first batch is written even if it is empty, so that a new node can be queried.
+        if from == to && last.number > 0 && !was_partial && !self.backlog.is_due(now) {
             return Ok(None);
         }
         let is_partial = to != ends;

@@ -143,6 +143,13 @@ async fn omop_tables_reflect_stored_resources() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn new_node_has_empty_tables() {
+    let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
+    let (status, answer) = node.sql("HOPERAT", "SELECT count(*) FROM patient").await;
+    assert_eq!((status, &answer["rows"]), (200, &json!([[0]])), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn queries_include_acknowledged_writes_and_are_audited() {
     let node = Node::start(Some(env!("CARGO_BIN_EXE_medulla-warehouse"))).await;
     for number in 0..2 {
