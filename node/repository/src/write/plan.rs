@@ -156,13 +156,11 @@ pub(crate) async fn plan_write(
     let renamed =
         patient_reference::with_patient_keys(exchange, snapshot, request.resource, request.mode)
             .await?;
-    let request =
-        WriteRequest { resource: renamed.as_ref().unwrap_or(request.resource), ..request };
-    let computed = telemedicine::with_computed_elements(request.resource);
-    let request =
-        WriteRequest { resource: computed.as_ref().unwrap_or(request.resource), ..request };
-    let subscribed = register(exchange, snapshot, request.resource).await?;
-    let resource = subscribed.as_ref().map_or(request.resource, |one| &one.resource);
+    let resource = renamed.as_ref().unwrap_or(request.resource);
+    let computed = telemedicine::with_computed_elements(resource);
+    let resource = computed.as_ref().unwrap_or(resource);
+    let subscribed = register(exchange, snapshot, resource).await?;
+    let resource = subscribed.as_ref().map_or(resource, |one| &one.resource);
     let request = WriteRequest { resource, ..request };
     let mut facts = extract(request.resource, &exchange.extract_context());
     check_facts(&facts)?;
