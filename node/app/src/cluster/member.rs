@@ -122,13 +122,13 @@ impl Member {
             control: control.clone(),
             leader: Arc::clone(&leader),
         };
-        let door = PeerRequests { own: own.clone(), served: EntityCalls(runtime.clone()) };
-        router.set_network(peers(&environment, &config, node, door).await?);
+        let requests = PeerRequests { own: own.clone(), served: EntityCalls(runtime.clone()) };
+        router.set_network(peers(&environment, &config, node, requests).await?);
         runtime.set_forwarder(Arc::clone(&router) as Arc<dyn actors_runtime::Forward>);
         let neighbours = Arc::new(PeerReports::new(node, own, Arc::clone(&router)));
-        let way = Arc::clone(&router);
         let drill = config.drill.clone();
-        let agent = Agent::new(node, control.clone(), runtime.clone(), way, drill);
+        let agent = Agent::new(node, control.clone(), runtime.clone(), Arc::clone(&router), drill);
+        let recorder = departure_recorder(&environment, data.clone(), identity.clone());
         let shared = Arc::new(MemberShared {
             node,
             control,
@@ -142,11 +142,7 @@ impl Member {
             voters_max: config.voters_max,
             status,
             anchors: AnchorCounters::default(),
-            farewell: Mutex::new(Some(departure_recorder(
-                &environment,
-                data.clone(),
-                identity.clone(),
-            ))),
+            farewell: Mutex::new(Some(recorder)),
             failed: watch::Sender::new(None),
         });
         let formation = match identity.has_formed {
