@@ -18,6 +18,10 @@ use crate::state::State;
 /// cannot collide with a security label.
 pub(crate) const MERGED_PART: &str = " merged ";
 
+/// The prefix of the entries in `MergeMarks::records` that name a facility of another merged record
+/// instead of its key. The entries exist only in memory, and `facts` separates the two kinds.
+const MERGED_FACILITY: &str = "\0facility ";
+
 /// Returns whether a label on a resource restricts the entire record: `R` or `V` on the Patient.
 pub(crate) fn restricts_record(key: &ResourceKey, label: &str) -> bool {
     key.resource_type == "Patient" && matches!(label, "R" | "V")
@@ -56,22 +60,35 @@ fn consents(state: &State) -> impl Iterator<Item = Provision> {
     state.marks.values().filter_map(|marks| marks.consent.clone())
 }
 
-/// Returns the attributes of a record that the access decision uses.
-pub(crate) fn facts(state: &State) -> Facts {
+/// Returns the facility of each movement in the record's own encounters.
+fn own_facilities(state: &State) -> impl Iterator<Item = &str> {
     let moves = state.encounters.values().flat_map(|stay| &stay.movements);
     let places = moves.filter_map(|movement| movement.location.as_ref());
-    let mut facilities: Vec<&String> = places.map(|place| &place.facility).collect();
+    places.map(|place| place.facility.as_str())
+}
+
+/// Returns the attributes of a record that the access decision uses. The facilities are those of
+/// all merged records.
+pub(crate) fn facts(state: &State) -> Facts {
+    let merge = || state.merge_marks.0.iter();
+    let mut facilities: Vec<&str> = own_facilities(state).collect();
+    let mut merged: Vec<&String> = Vec::new();
+    for entry in merge().flat_map(|one| &one.records) {
+        match entry.strip_prefix(MERGED_FACILITY) {
+            Some(facility) => facilities.push(facility),
+            None => merged.push(entry),
+        }
+    }
     facilities.sort_unstable();
     facilities.dedup();
     let restricting = all_labels(state).filter(|(key, label)| restricts_record(key, label));
     let labels: BTreeSet<&String> = restricting.map(|(_, label)| label).collect();
-    let merge = || state.merge_marks.0.iter();
     Facts {
-        facilities: facilities.into_iter().cloned().collect(),
+        facilities: facilities.into_iter().map(str::to_owned).collect(),
         labels: labels.into_iter().cloned().collect(),
         consents: consents(state).chain(merge().flat_map(|one| one.consents.clone())).collect(),
         holders: holders(state),
-        merged: merge().flat_map(|one| one.records.iter().cloned()).collect(),
+        merged: merged.into_iter().cloned().collect(),
         has_critical_alert: state.alerts.values().any(|one| one.severity == Severity::Critical),
     }
 }
@@ -143,7 +160,7 @@ pub(crate) fn attach(
     state.merge_marks.0 = marks.map(Arc::new);
 }
 
-/// Collects the security labels and consents of the other merged records. The survivor decides a
+/// Collects the labels, consents and facilities of the other records. The survivor decides a
 /// merge or unmerge and notifies the retired record afterwards, so two records count as merged
 /// exactly while the survivor lists the retired record in its `links`.
 fn marks_of_merge(this: (&EntityId, &State), others: &BTreeMap<&EntityId, &State>) -> MergeMarks {
@@ -156,6 +173,8 @@ fn marks_of_merge(this: (&EntityId, &State), others: &BTreeMap<&EntityId, &State
             if !is_linked || !marks.records.insert(other.key().to_owned()) {
                 continue;
             }
+            let facilities = own_facilities(found).map(|name| format!("{MERGED_FACILITY}{name}"));
+            marks.records.extend(facilities);
             marks.consents.extend(consents(found));
             let labelled = found.marks.iter().filter(|(_, one)| !one.labels.is_empty());
             let resources: Vec<(ResourceKey, Vec<String>)> =

@@ -246,3 +246,34 @@ async fn access_to_patient_data_can_be_listed_by_user_and_purpose_gdpr_30() {
         ward.ask(&ada, "TREAT", "GET", &path(of)).await.refused(403, "MED-AUTH-006");
     }
 }
+
+#[tokio::test]
+async fn facilities_of_all_merged_records_count_for_each() {
+    let node = Node::new().await;
+    for (number, facility) in [(1, "NORTH"), (2, "SOUTH")] {
+        let admission = format!(
+            "MSH|^~\\&|APP|NORTH|MED|NORTH|20261122090000||ADT^A01|{number}|P|2.5.1\r\
+             EVN|A01|20261122083000\rPID|1||{number}^^^NORTH^MR||Canary^Ada||19610504|F\r\
+             PV1|1|I|W2^R4^B1^{facility}||||||||||||||||V{number}^^^NORTH^VN\r"
+        );
+        let caller = node_gateway::context::Caller::unproven("mllp:t", "TREAT");
+        let received =
+            node_hl7::message::receive(&node.gateway, &caller, admission.as_bytes(), "mllp");
+        assert_eq!(received.await.disposition, node_hl7::message::Disposition::Accepted);
+    }
+    node.post("/api/v1/patients/NORTH.2/merge", &json!({ "retired": "NORTH.1" })).await.expect(200);
+    node.until("/api/v1/patients/NORTH.1", |answer| !answer.at("/merged_into").is_null()).await;
+    let accounts = vec![
+        account("ada", "clinician", &["NORTH"], 1),
+        account("hans", "clinician", &["SOUTH"], 2),
+        account("wes", "clinician", &["WEST"], 3),
+    ];
+    let directory = Directory { account: accounts.clone(), ..Directory::default() };
+    let ward = Ward { node: node.guarded(directory), accounts };
+    for (name, status) in [("ada", 200), ("hans", 200), ("wes", 404)] {
+        let token = ward.token(name).await;
+        for path in ["NORTH.1", "NORTH.2", "NORTH.2/timeline"] {
+            ward.get(&token, &format!("/api/v1/patients/{path}")).await.expect(status);
+        }
+    }
+}
