@@ -28,6 +28,8 @@ use super::conversions::{alert, location, measured_value_to_api, number, score, 
 pub(crate) struct PatientSummary<'a> {
     pub(crate) patient: &'a EntityId,
     pub(crate) state: &'a PatientState,
+    /// The visible resources of the records that were merged into this one.
+    pub(crate) merged: &'a [ResourceMeta],
     /// The scores at the requested time, or `None` to use the current scores of the state.
     pub(crate) scores: Option<Vec<score::Score>>,
     /// The time that the view describes, or `None` for now.
@@ -73,7 +75,12 @@ pub(crate) fn summary(seen: &PatientSummary<'_>) -> PatientView {
             observations: state.observations_total,
             alerts: state.alerts_total,
             encounters: state.encounters.len(),
-            resources: state.resources.values().filter(|meta| !meta.deleted).count(),
+            resources: state
+                .resources
+                .values()
+                .chain(seen.merged)
+                .filter(|meta| !meta.deleted)
+                .count(),
         },
     }
 }
@@ -186,7 +193,7 @@ fn records(seen: &PatientSummary<'_>) -> BTreeMap<String, Records> {
     let begun = |meta: &&ResourceMeta| {
         !meta.deleted && seen.as_of.is_none_or(|at| meta.date.is_none_or(|date| date <= at))
     };
-    for meta in seen.state.resources.values().filter(begun) {
+    for meta in seen.state.resources.values().chain(seen.merged).filter(begun) {
         by_type.entry(meta.key.resource_type.as_str()).or_default().push(meta);
     }
     let rendered = by_type.into_iter().map(|(resource_type, mut metas)| {

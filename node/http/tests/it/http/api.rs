@@ -195,3 +195,24 @@ async fn shutdown_completes_while_watchers_are_connected() {
     served.await.unwrap();
     drop(watcher);
 }
+
+#[tokio::test]
+async fn patient_view_lists_the_allergies_of_merged_records() {
+    let node = Node::new().await;
+    let system = "http://terminology.hl7.org/CodeSystem/allergyintolerance-clinical";
+    for id in ["p1", "p2"] {
+        node.register(id).await;
+        let allergy = json!({
+            "resourceType": "AllergyIntolerance", "id": id, "code": { "text": "Penicillin" },
+            "clinicalStatus": { "coding": [{ "system": system, "code": "active" }] },
+            "patient": { "reference": format!("Patient/{id}") },
+        });
+        node.put(&format!("/fhir/AllergyIntolerance/{id}"), &allergy).await.expect(201);
+    }
+    let body = json!({ "retired": "p2" });
+    for (operation, count) in [("merge", 2), ("unmerge", 1)] {
+        node.post(&format!("/api/v1/patients/p1/{operation}"), &body).await.expect(200);
+        let view = node.get("/api/v1/patients/p1").await.expect(200);
+        assert_eq!(view.list("/records/AllergyIntolerance/items").len(), count, "{}", view.text);
+    }
+}
