@@ -11,7 +11,7 @@ use actors_store::Snapshot;
 use node_gateway::context::{Caller, Gateway};
 use node_gateway::error::ApiError;
 use node_gateway::identity;
-use node_repository::read::subscriber::may_see_version;
+use node_repository::read::subscriber::{masked_form, may_see_version};
 use node_repository::subscription::limits::{
     EVENTS_PER_BATCH_MAX, EVENTS_STORED_MAX, RECORDS_PER_BATCH_MAX,
 };
@@ -51,14 +51,17 @@ impl ServedSubscription {
         is_since && is_it && self.terms.covers_type(&change.key.resource_type)
     }
 
-    fn is_met_by(&self, subject: &Subject) -> bool {
+    /// Evaluates the topic and the filters. Filters use the masked form, if there is one.
+    fn is_met_by(&self, subject: &Subject, masked: Option<&Value>) -> bool {
+        let masked = masked.map(index);
+        let indexed = masked.as_ref().unwrap_or(&subject.indexed);
         let happening = self.terms.topic_trigger();
         let is_in = |happening: TopicTrigger| {
             subject.is_gone || happening.is_fired_by(subject.before.as_ref(), &subject.resource)
         };
         let resource_type = &subject.indexed.resource_type;
         happening.is_none_or(is_in)
-            && self.terms.filters(resource_type).all(|filter| filter.is_met_by(&subject.indexed))
+            && self.terms.filters(resource_type).all(|filter| filter.is_met_by(indexed))
     }
 }
 
@@ -240,16 +243,12 @@ async fn match_changes(
         }
         let Some(subject) = subject(gateway, snapshot, &change).await? else { continue };
         for one in hearing {
-            if one.is_met_by(&subject)
-                && may_see_version(
-                    gateway,
-                    snapshot,
-                    &one.caller,
-                    &change.owner,
-                    &change.key,
-                    change.version,
-                )
-                .await?
+            let (owner, key) = (&change.owner, &change.key);
+            let masked =
+                Box::pin(masked_form(gateway, &one.caller, owner, key, &subject.resource)).await?;
+            if one.is_met_by(&subject, masked.as_ref())
+                && may_see_version(gateway, snapshot, &one.caller, owner, key, change.version)
+                    .await?
             {
                 let events = found.by_subscription.entry(one.id.clone()).or_default();
                 events.push((change.owner.clone(), to_stored_event(&change)));

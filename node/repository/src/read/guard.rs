@@ -204,6 +204,17 @@ pub async fn visible(
     Ok(decide(gateway, caller, owner, key, &resource).await?.apply(resource))
 }
 
+/// Returns whether the caller may see no part of the resource. Writes no audit record.
+pub(crate) async fn is_hidden(
+    gateway: &Gateway,
+    caller: &Caller,
+    owner: &EntityId,
+    key: &ResourceKey,
+    resource: &Value,
+) -> Result<bool, SubmitError> {
+    Ok(decide_content(gateway, caller, owner, key, resource).await?.is_hidden)
+}
+
 /// Returns whether the caller may see the entire resource. Writes no audit record.
 pub(crate) async fn is_fully_visible(
     gateway: &Gateway,

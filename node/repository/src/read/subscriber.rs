@@ -15,6 +15,7 @@ use node_gateway::error::ApiError;
 use schema_types::clinical::ResourceKey;
 use schema_types::ids::{EntityId, EntityKind};
 use schema_types::time::MICROS_PER_SECOND;
+use serde_json::Value;
 
 use crate::read::scopes::{READ, Scopes, for_fhir};
 use crate::read::{current, guard};
@@ -58,6 +59,27 @@ pub async fn subscriber(
     Ok(Some(caller(Authority::Granted(Arc::new(grant)))))
 }
 
+/// Returns the masked form of a resource that the caller may see only in part. Subscription filters
+/// must be evaluated on it, so that a match reveals nothing that is withheld. Returns `None` if the
+/// resource is entirely visible or entirely hidden; [`may_see_version`] distinguishes the two.
+///
+/// # Errors
+///
+/// Fails if the data needed for the access decision cannot be read.
+pub async fn masked_form(
+    gateway: &Gateway,
+    caller: &Caller,
+    owner: &EntityId,
+    key: &ResourceKey,
+    resource: &Value,
+) -> Result<Option<Value>, SubmitError> {
+    let caller = &for_fhir(gateway, caller).await?;
+    if guard::is_fully_visible(gateway, caller, owner, key, resource).await? {
+        return Ok(None);
+    }
+    Box::pin(guard::visible(gateway, caller, owner, key, resource.clone())).await
+}
+
 /// Returns whether the caller may read a version of a resource (0 for the latest). Nothing is
 /// disclosed yet, so nothing is audited.
 ///
@@ -82,9 +104,7 @@ pub async fn may_see_version(
     if guard::applies(owner, of) {
         let stored = query::resource(snapshot, owner, of, id, number).await?;
         let body = stored.map(|one| guard::body(owner, &one)).transpose()?.unwrap_or_default();
-        // Subscription criteria are evaluated on the whole resource, so the caller must be allowed
-        // to see all of it.
-        if !guard::is_fully_visible(gateway, caller, owner, key, &body).await? {
+        if guard::is_hidden(gateway, caller, owner, key, &body).await? {
             return Ok(false);
         }
     }

@@ -414,3 +414,37 @@ async fn unsupported_subscription_is_rejected_with_a_reason() {
     let statement = fixture.node.get("/fhir/metadata").await.expect(200);
     assert!(statement.text.contains("urn:medulla:topic:patient-admission"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn resource_with_a_withheld_second_patient_is_notified_masked() {
+    let fixture = Fixture::new().await;
+    let node = &fixture.node;
+    for id in ["p1", "p2"] {
+        node.register(id).await;
+        let filter = format!("Appointment?actor=Patient/{id}");
+        let wanted = to_topic(id, "resource-created", &[filter.as_str()], "full-resource");
+        fixture.subscribe(id, &wanted).await;
+    }
+    let consent = json!({
+        "resourceType": "Consent", "id": "c1", "status": "active",
+        "scope": { "coding": [{ "code": "patient-privacy" }] },
+        "category": [{ "text": "privacy" }], "policyRule": { "text": "house rules" },
+        "patient": { "reference": "Patient/p2" },
+        "provision": { "type": "deny", "purpose": [{ "code": "TREAT" }] },
+    });
+    node.put("/fhir/Consent/c1", &consent).await.expect(201);
+    let attends = |who: &str| json!({ "status": "accepted", "actor": { "reference": who } });
+    let appointment = json!({
+        "resourceType": "Appointment", "id": "a1", "status": "proposed",
+        "participant": [attends("Patient/p1"), attends("Patient/p2")],
+    });
+    let headers = [("x-medulla-principal", "clerk"), ("x-medulla-purpose", "ETREAT")];
+    node.send("PUT", "/fhir/Appointment/a1", &headers, appointment.to_string()).await.expect(201);
+    fixture.until(|receiver| receiver.summary().iter().any(|one| one.1 == [1])).await;
+    let sent = fixture.receiver.notifications().pop().unwrap().body;
+    let resource = sent["entry"][1]["resource"].to_string();
+    assert!(resource.contains("Patient/p1") && !resource.contains("Patient/p2"), "{sent}");
+    // A filter on the withheld patient must not reveal the appointment.
+    let status = node.get("/fhir/Subscription/p2/$status").await.expect(200);
+    assert_eq!(status.at("/entry/0/resource/parameter/4/valueString"), "0");
+}
