@@ -18,10 +18,6 @@ use crate::state::State;
 /// cannot collide with a security label.
 pub(crate) const MERGED_PART: &str = " merged ";
 
-/// The prefix of the entries in `MergeMarks::records` that name a facility of another merged record
-/// instead of its key. The entries exist only in memory, and `facts` separates the two kinds.
-const MERGED_FACILITY: &str = "\0facility ";
-
 /// Returns whether a label on a resource restricts the entire record: `R` or `V` on the Patient.
 pub(crate) fn restricts_record(key: &ResourceKey, label: &str) -> bool {
     key.resource_type == "Patient" && matches!(label, "R" | "V")
@@ -72,13 +68,7 @@ fn own_facilities(state: &State) -> impl Iterator<Item = &str> {
 pub(crate) fn facts(state: &State) -> Facts {
     let merge = || state.merge_marks.0.iter();
     let mut facilities: Vec<&str> = own_facilities(state).collect();
-    let mut merged: Vec<&String> = Vec::new();
-    for entry in merge().flat_map(|one| &one.records) {
-        match entry.strip_prefix(MERGED_FACILITY) {
-            Some(facility) => facilities.push(facility),
-            None => merged.push(entry),
-        }
-    }
+    facilities.extend(merge().flat_map(|one| &one.facilities).map(String::as_str));
     facilities.sort_unstable();
     facilities.dedup();
     let restricting = all_labels(state).filter(|(key, label)| restricts_record(key, label));
@@ -88,7 +78,7 @@ pub(crate) fn facts(state: &State) -> Facts {
         labels: labels.into_iter().cloned().collect(),
         consents: consents(state).chain(merge().flat_map(|one| one.consents.clone())).collect(),
         holders: holders(state),
-        merged: merged.into_iter().cloned().collect(),
+        merged: merge().flat_map(|one| one.records.iter().cloned()).collect(),
         has_critical_alert: state.alerts.values().any(|one| one.severity == Severity::Critical),
     }
 }
@@ -173,8 +163,7 @@ fn marks_of_merge(this: (&EntityId, &State), others: &BTreeMap<&EntityId, &State
             if !is_linked || !marks.records.insert(other.key().to_owned()) {
                 continue;
             }
-            let facilities = own_facilities(found).map(|name| format!("{MERGED_FACILITY}{name}"));
-            marks.records.extend(facilities);
+            marks.facilities.extend(own_facilities(found).map(str::to_owned));
             marks.consents.extend(consents(found));
             let labelled = found.marks.iter().filter(|(_, one)| !one.labels.is_empty());
             let resources: Vec<(ResourceKey, Vec<String>)> =

@@ -59,6 +59,8 @@ impl AccessMarks {
 pub struct MergeMarks {
     /// The keys of the other records.
     pub records: BTreeSet<String>,
+    /// The facilities of their encounters.
+    pub facilities: BTreeSet<String>,
     /// Their consents.
     pub consents: Vec<Provision>,
     /// The records that have security labels.
